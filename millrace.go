@@ -52,35 +52,36 @@ type Options struct {
 
 	// The following fields are documented in [github.com/millrace/millrace/local.Options].
 
-	Parallelism        int                  // tasks per stage; 0 means one per core
-	SourceBatch        int                  // elements read between two watermark updates
-	Progress           func(runners.Report) // called every ProgressEvery, and once at the end
-	ProgressEvery      time.Duration
-	Logger             *slog.Logger    // nil means slog.Default
-	Stop               <-chan struct{} // closing it stops the job gracefully
-	StopTimeout        time.Duration
-	Status             string // address of the status server
-	StatusAccess       status.Access
-	Debug              direct.Debug  // sampling and tracing; direct runner only
-	StateDir           string        // directory for state and checkpoints
-	StateMemory        int64         // memory budget for state, in bytes; 0 means 1 GiB
-	CheckpointEvery    time.Duration // 0 means 10 s
-	CheckpointPause    time.Duration
-	CheckpointTimeout  time.Duration // 0 means 10 min
-	CheckpointFailures int           // consecutive failures to tolerate
-	CheckpointRetain   int           // 0 means 2
-	CheckpointStorage  string        // URL of an object store for checkpoints
-	CommitAfterUpload  bool
-	Restore            string // savepoint, state directory or URL to start from
-	Restart            restart.Strategy
-	QuarantineAfter    int // failures after which an element is skipped
-	QuarantineDir      string
-	AllowDroppedState  bool
-	AllowChangedIO     bool
-	Rebuild            string // comma-separated transforms to compute again from their tables
-	ForbidRebuild      bool
-	AllowPartial       string // comma-separated consumers of tables to exempt from rebuilds
-	WithholdPartial    bool
+	Parallelism         int                  // tasks per stage; 0 means one per core
+	SourceBatch         int                  // elements read between two watermark updates
+	Progress            func(runners.Report) // called every ProgressEvery, and once at the end
+	ProgressEvery       time.Duration
+	Logger              *slog.Logger    // nil means slog.Default
+	Stop                <-chan struct{} // closing it stops the job gracefully
+	StopTimeout         time.Duration
+	Status              string // address of the status server
+	StatusAccess        status.Access
+	Debug               direct.Debug  // sampling and tracing; direct runner only
+	StateDir            string        // directory for state and checkpoints
+	StateMemory         int64         // memory budget for state, in bytes; 0 means 1 GiB
+	CheckpointEvery     time.Duration // 0 means 10 s
+	CheckpointPause     time.Duration
+	CheckpointTimeout   time.Duration // 0 means 10 min
+	CheckpointFailures  int           // consecutive failures to tolerate
+	CheckpointRetain    int           // 0 means 2
+	CheckpointStorage   string        // URL of an object store for checkpoints
+	CommitAfterUpload   bool
+	Restore             string // savepoint, state directory or URL to start from
+	Restart             restart.Strategy
+	QuarantineAfter     int // failures after which an element is skipped
+	QuarantineDir       string
+	AllowDroppedState   bool
+	AllowChangedIO      bool
+	AllowRepeatedOutput bool
+	Rebuild             string // comma-separated transforms to compute again from their tables
+	ForbidRebuild       bool
+	AllowPartial        string // comma-separated consumers of tables to exempt from rebuilds
+	WithholdPartial     bool
 
 	// Deprecated: Use CheckpointStorage.
 	CheckpointShip string
@@ -157,7 +158,7 @@ func (o *Options) commonOptions() cli.Options {
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
 		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
-		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, Debug: &o.Debug,
+		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
 	}
 }

@@ -88,6 +88,9 @@ type Options struct {
 	// AllowChangedIO lets a job resume although the location or format of a source or sink differs from that in the
 	// checkpoint, for example because files were moved. The job continues at the new location.
 	AllowChangedIO bool
+	// AllowRepeatedOutput lets a job start although its latest checkpoint is missing or corrupt, so that sinks commit
+	// results a second time.
+	AllowRepeatedOutput bool
 	// Rebuild is a comma-separated list of transforms whose results are computed again from their tables before the job
 	// reads input, although no change to them is detected. A sink that mirrors a table receives every row again. See also
 	// [model.Revision].
@@ -110,7 +113,7 @@ func (o *Options) commonOptions() cli.Options {
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
 		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
-		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, Debug: &o.Debug,
+		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
 	}
 }

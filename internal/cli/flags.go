@@ -43,6 +43,7 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 	fs.StringVar(o.Restore, "restore", *o.Restore, "start from the savepoint, state directory or checkpoint storage URL at this `path`; it is copied to an empty -state-dir, or seeds a new Kafka application; on Flink, the path of a Flink savepoint")
 	fs.BoolVar(o.AllowDroppedState, "allow-dropped-state", *o.AllowDroppedState, "start even if that discards the state of a removed transform, or uncommitted output of a removed sink")
 	fs.BoolVar(o.AllowChangedIO, "allow-changed-io", *o.AllowChangedIO, "start even if the location or format of an input or output differs from that in the checkpoint")
+	fs.BoolVar(o.AllowRepeatedOutput, "allow-repeated-output", *o.AllowRepeatedOutput, "start even if the latest checkpoint is missing or corrupt, so that sinks commit results a second time")
 	usage := fmt.Sprintf("restart `strategy`: none; or fixed,attempts=3,delay=10s; or rate,failures=3,within=5m,delay=10s; the direct runner needs -state-dir (default %v)", restart.Default())
 	fs.Func("restart", usage, func(s string) (err error) {
 		*o.Restart, err = restart.Parse(s)

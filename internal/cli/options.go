@@ -67,7 +67,7 @@ type Options struct {
 	ProgressEvery, StopTimeout, CheckpointEvery, CheckpointPause, CheckpointTimeout *time.Duration
 	Status, StateDir, Restore, CheckpointStorage, QuarantineDir                     *string
 	CommitAfterUpload, AllowDroppedState, AllowChangedIO                            *bool
-	ForbidRebuild, WithholdPartial                                                  *bool
+	AllowRepeatedOutput, ForbidRebuild, WithholdPartial                             *bool
 	Rebuild, AllowPartial                                                           *string
 
 	Progress     *func(runners.Report)
@@ -86,7 +86,7 @@ func NewOptions() Options {
 		ProgressEvery: new(10 * time.Second), StopTimeout: new(time.Duration),
 		CheckpointEvery: new(time.Duration), CheckpointPause: new(time.Duration), CheckpointTimeout: new(time.Duration),
 		Status: new(string), StateDir: new(string), Restore: new(string), CheckpointStorage: new(string), QuarantineDir: new(string),
-		CommitAfterUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
+		CommitAfterUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
 		Rebuild: new(string), AllowPartial: new(string),
 		Progress: new(func(runners.Report)), Logger: new(*slog.Logger), Stop: new(<-chan struct{}), StatusAccess: new(status.Access),
 		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug),
@@ -109,7 +109,7 @@ func (o Options) Runner() direct.Runner {
 			Dir: *o.StateDir, Every: *o.CheckpointEvery, MinPause: *o.CheckpointPause, Timeout: *o.CheckpointTimeout,
 			Tolerate: *o.CheckpointFailures, Retain: *o.CheckpointRetain, Restore: *o.Restore, Memory: *o.StateMemory,
 			Storage: *o.CheckpointStorage, CommitAfterUpload: *o.CommitAfterUpload,
-			AllowDropped: *o.AllowDroppedState, AllowChangedIO: *o.AllowChangedIO,
+			AllowDropped: *o.AllowDroppedState, AllowChangedIO: *o.AllowChangedIO, AllowRepeatedOutput: *o.AllowRepeatedOutput,
 			Rebuild: *o.Rebuild, AllowPartial: *o.AllowPartial, ForbidRebuild: *o.ForbidRebuild, WithholdPartial: *o.WithholdPartial,
 		},
 	}
@@ -245,6 +245,7 @@ func (o Options) unusedOptions() []Setting {
 		SettingOf("checkpoint-retain", o.CheckpointRetain),
 		SettingOf("allow-dropped-state", o.AllowDroppedState),
 		SettingOf("allow-changed-io", o.AllowChangedIO),
+		SettingOf("allow-repeated-output", o.AllowRepeatedOutput),
 		SettingOf("rebuild", o.Rebuild),
 		SettingOf("forbid-rebuild", o.ForbidRebuild),
 		SettingOf("allow-partial", o.AllowPartial),

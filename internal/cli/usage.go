@@ -27,7 +27,7 @@ func sectionsOf(b Backend) []UsageSection {
 
 var commonSections = []UsageSection{
 	{"Execution", nil, "runner parallelism source-batch stop-timeout explain"},
-	{"State and checkpoints", nil, "state-dir state-memory checkpoint-every checkpoint-pause checkpoint-timeout checkpoint-failures checkpoint-retain checkpoint-storage commit-after-upload"},
+	{"State and checkpoints", nil, "state-dir state-memory checkpoint-every checkpoint-pause checkpoint-timeout checkpoint-failures checkpoint-retain checkpoint-storage commit-after-upload allow-repeated-output"},
 	{"Upgrades", nil, "restore plan-diff strict rehearse allow-dropped-state allow-changed-io rebuild forbid-rebuild allow-partial withhold-partial"},
 	{"Failures", nil, "restart quarantine-after quarantine-dir"},
 	{"Monitoring", nil, "status status-token-file status-cert status-client-ca metrics progress log-level log-json"},

@@ -101,7 +101,7 @@ var (
 		"The columns of a file sink differ from those of its earlier files, so readers may misread them.",
 		"Write to another path.")
 	OutputRepeated = warning.Define("output-repeated", warning.AtRisk,
-		"The latest checkpoint is missing or corrupt, so the sinks commit the results since an earlier one again.",
+		"The latest checkpoint is missing or corrupt, and `-allow-repeated-output` lets the sinks commit the results since an earlier one again.",
 		"Remove the duplicates from destinations that append, and check the disk of the state directory.")
 	OutputUnconfirmed = warning.Define("output-unconfirmed", warning.AtRisk,
 		"A sink's prepared output is missing when its commit is repeated, and is assumed to have been committed and consumed.",

@@ -277,6 +277,7 @@ func TestFallingBackToAnOlderCheckpoint(t *testing.T) {
 	j.crash()
 	regular, _ := filepath.Glob(filepath.Join(c.Dir, "checkpoints", "0*[0-9]"))
 	must(t, os.RemoveAll(regular[1]))
+	c.AllowRepeatedOutput = true
 	j = s.start(c) // the messages of every retained checkpoint are kept
 	j.send("c")
 	j.commits("a b c")

@@ -82,6 +82,9 @@ type Checkpoints struct {
 	// checkpoint, for example because files were moved. A [source.Movable] continues reading at the new location,
 	// and a sink writes there from now on.
 	AllowChangedIO bool
+	// AllowRepeatedOutput lets a job with sinks start although its latest checkpoint is missing or corrupt. It falls back to an
+	// earlier one, and the sinks commit the results since then again.
+	AllowRepeatedOutput bool
 	// Rebuild is a comma-separated list of transforms whose results are computed again from their tables before the job
 	// reads input, although no change to them is detected. A sink that mirrors a table receives every row again. See also
 	// [model.Revision].
@@ -139,7 +142,8 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		Dir: c.Dir, Every: positiveOrDefault(c.Every, 10*time.Second), MinPause: c.MinPause, Timeout: positiveOrDefault(c.Timeout, 10*time.Minute),
 		Tolerate: c.Tolerate, Retain: positiveOrDefault(c.Retain, 2), Memory: c.Memory,
 		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.CommitAfterUpload, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
-		Rebuild: splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
+		AllowRepeatedOutput: c.AllowRepeatedOutput,
+		Rebuild:             splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
 		FS: c.fs, UploadBackoff: c.uploadBackoff, IsOffline: r.stopsBeforeReading,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, CallWait: positiveOrDefault(r.StopTimeout/2, 5*time.Second), Host: host, Log: log,

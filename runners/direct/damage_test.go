@@ -41,6 +41,7 @@ import (
 //	replace FILE a b      replaces a with b
 //	own                   locks the directory, as another process would
 //	read-only             makes every write operation fail
+//	allow                 allows repeated output
 //	other pipeline        runs a different pipeline on the directory
 //
 // FILE is a path in the directory, in which N stands for the newest checkpoint, O for the older one, and TABLE for a
@@ -48,7 +49,7 @@ import (
 func TestCorruptStateDirectories(t *testing.T) {
 	datadriven.RunTest(t, "testdata/damage", func(t *testing.T, d *datadriven.TestData) string {
 		w := newCorruptibleStateDir(t)
-		other := false
+		other, allow := false, false
 		for line := range strings.Lines(d.Input) {
 			words := strings.Fields(line)
 			switch words[0] {
@@ -62,6 +63,8 @@ func TestCorruptStateDirectories(t *testing.T) {
 				defer lock.Close()
 			case "read-only":
 				w.disk.fail(syscall.EROFS)
+			case "allow":
+				allow = true
 			case "other":
 				other = true
 			default:
@@ -70,7 +73,7 @@ func TestCorruptStateDirectories(t *testing.T) {
 		}
 		before := w.dump(t)
 		log := newCapturingLogger()
-		r := direct.Runner{Parallelism: 2, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: corruptibleDirPath}.On(w.disk)}
+		r := direct.Runner{Parallelism: 2, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: corruptibleDirPath, AllowRepeatedOutput: allow}.On(w.disk)}
 		// None of these failures causes a restart, whatever the restart strategy.
 		r.Restart = restart.FixedDelay{Attempts: 3}
 		_, err := r.Run(t.Context(), digitCountPipeline(&counter{n: 1000}, other))
@@ -97,7 +100,7 @@ func TestCorruptStateDirectories(t *testing.T) {
 
 var (
 	going  = regexp.MustCompile(`restoring from a checkpoint.* checkpoint=(\d+)`)
-	told   = regexp.MustCompile(`a checkpoint is corrupt or incomplete.*|falling back to an older checkpoint[^"]*|the checkpoints were removed[^"]*`)
+	told   = regexp.MustCompile(`a checkpoint is corrupt or incomplete.*|sinks commit results a second time[^"]*`)
 	number = regexp.MustCompile(`\d{6}\.sst`)
 	bytes  = regexp.MustCompile(`\d+ bytes instead of \d+`)
 	line   = regexp.MustCompile(`_test\.go:\d+`)

@@ -96,6 +96,7 @@ func (o Options) directOnlySettings() []cli.Setting {
 		cli.SettingOf("checkpoint-retain", o.CheckpointRetain),
 		cli.SettingOf("restart", o.Restart),
 		cli.SettingOf("allow-changed-io", o.AllowChangedIO),
+		cli.SettingOf("allow-repeated-output", o.AllowRepeatedOutput),
 		cli.SettingOf("rebuild", o.Rebuild),
 		cli.SettingOf("allow-partial", o.AllowPartial),
 		cli.SettingOf("withhold-partial", o.WithholdPartial),

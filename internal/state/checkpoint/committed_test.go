@@ -352,8 +352,8 @@ func TestFallbackCheckpointIsCommitted(t *testing.T) {
 	}
 }
 
-// Starting without checkpoints logs a warning if the directory once had some, even if they have no commit record.
-func TestAStartWithoutTheCheckpointsWarns(t *testing.T) {
+// Starting without checkpoints is a fallback if the directory once had some, even if they have no commit record.
+func TestAStartWithoutTheCheckpointsCanBeRefused(t *testing.T) {
 	l := newReopenedStore(t)
 	l.commit(false)
 	newest := l.commit(false)
@@ -368,14 +368,12 @@ func TestAStartWithoutTheCheckpointsWarns(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	var log strings.Builder
-	s, err := Open(l.fs, "state", Options{KeyGroups: 8, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	if !strings.Contains(log.String(), "level=WARN msg=\"the checkpoints were removed") {
-		t.Errorf("the log has\n%s", log.String())
+	refuse := func(f Fallback) error { return errors.New(f.String()) }
+	for range 2 { // a refusal must leave the evidence in place
+		_, err := Open(l.fs, "state", Options{KeyGroups: 8, AcceptFallback: refuse})
+		if err == nil || !strings.Contains(err.Error(), "the checkpoints were removed") {
+			t.Fatalf("got the error %v", err)
+		}
 	}
 }
 

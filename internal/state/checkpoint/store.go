@@ -22,8 +22,9 @@ type Options struct {
 	Retain int
 	// Logger receives messages about restored, skipped and rebuilt state; nil means the default logger.
 	Logger *slog.Logger
-	// WarnOfDuplicates, if set, replaces Logger for the warning that sinks will commit results again.
-	WarnOfDuplicates func() *slog.Logger
+	// AcceptFallback, if set, is called if the latest checkpoint is missing or corrupt, so that sinks would commit results
+	// again. It is called before the directory is modified. Open returns its error.
+	AcceptFallback func(Fallback) error
 	// Accept, if set, is called with the checkpoint to be restored, before the directory is modified. Open returns
 	// its error.
 	Accept func(Inspection) error
@@ -165,10 +166,13 @@ func (s *Store) open() error {
 	if err := s.findLastID(notes); err != nil {
 		return err
 	}
+	if err := s.checkFallback(notes, leftovers); err != nil {
+		return err
+	}
 	if err := s.prepareDirectory(used, leftovers); err != nil {
 		return err
 	}
-	s.recordRecovery(notes, leftovers)
+	s.recordRecovery(notes)
 	return s.rebuildWorkingDB()
 }
 
@@ -213,34 +217,15 @@ func (s *Store) prepareDirectory(used bool, leftovers []string) error {
 	return s.fs.MkdirAll(s.join(stagedDirName), 0o755)
 }
 
-// recordRecovery records and logs which checkpoint was restored. The leftovers are those returned by listCheckpoints.
-func (s *Store) recordRecovery(notes []commitRecord, leftovers []string) {
-	switch {
-	case s.baseCheckpoint == nil && s.hadCheckpoints(notes, leftovers):
-		s.duplicatesLogger().Warn("the checkpoints were removed; starting from scratch: sinks will commit their earlier results again, which duplicates them")
-		return
-	case s.baseCheckpoint == nil:
+// recordRecovery records and logs which checkpoint was restored.
+func (s *Store) recordRecovery(notes []commitRecord) {
+	if s.baseCheckpoint == nil {
 		s.log.Info("no checkpoint; starting from scratch")
 		return
-	}
-	committed := uint64(0) // highest ID recorded as committed by the sinks
-	for _, n := range notes {
-		committed = max(committed, n.id)
 	}
 	s.recoveredManifest, s.baseCheckpoint.writtenOrRestored = s.baseCheckpoint.manifest, true
 	s.recoveredSinksCommitted, s.sinksWithLostOutput = findCommitStatus(notes, s.baseCheckpoint)
 	s.log.Info("restoring from a checkpoint", "checkpoint", s.baseCheckpoint.id, "created", s.recoveredManifest.Created, "skipped", len(s.skippedCheckpoints))
-	if committed > s.baseCheckpoint.id || len(s.skippedCheckpoints) > 0 {
-		s.duplicatesLogger().Warn("falling back to an older checkpoint: sinks will commit the results since then again, which duplicates them",
-			"checkpoint", s.baseCheckpoint.id, "created", s.recoveredManifest.Created, "newest", max(committed, s.lastID))
-	}
-}
-
-func (s *Store) duplicatesLogger() *slog.Logger {
-	if s.opts.WarnOfDuplicates == nil {
-		return s.log
-	}
-	return s.opts.WarnOfDuplicates()
 }
 
 // Recovered returns the manifest of the restored checkpoint, or nil if the store started empty.

@@ -24,6 +24,8 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -71,6 +73,7 @@ type pebbleLog struct {
 	// appendMu is held for reading during an append, so that SetRejectAppends can wait for appends in progress.
 	appendMu      sync.RWMutex
 	rejectAppends bool
+	hasFailed     atomic.Bool // see exitSoon
 
 	mu                              sync.Mutex
 	firstEntryOffset, firstIDOffset int64 // entries and IDs before these offsets are deleted
@@ -182,15 +185,10 @@ func (*pebbleLog) Location() string { return "the state directory" }
 func (l *pebbleLog) Append(_ context.Context, entries []msglog.Entry) error {
 	l.appendMu.RLock()
 	defer l.appendMu.RUnlock()
-	if l.rejectAppends {
+	if l.rejectAppends || l.hasFailed.Load() {
 		return msglog.ErrUnavailable
 	}
-	batch := l.db.NewBatch()
-	defer batch.Close()
-	end, err := l.write(batch, entries)
-	if err == nil && l.opts.FS != nil {
-		err = batch.SyncWait() // concurrent appends share one sync
-	}
+	end, err := l.writeAndSync(entries)
 	if err != nil {
 		return err
 	}
@@ -203,6 +201,38 @@ func (l *pebbleLog) Append(_ context.Context, entries []msglog.Entry) error {
 		wake()
 	}
 	return nil
+}
+
+// writeAndSync returns the end of the log after the entries.
+func (l *pebbleLog) writeAndSync(entries []msglog.Entry) (end int64, err error) {
+	// Pebble panics if its write-ahead log has failed, and keeps its locks. The caller may be an HTTP handler, whose panic
+	// would only be logged.
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = l.exitSoon(fmt.Errorf("%v", cause))
+		}
+	}()
+
+	batch := l.db.NewBatch()
+	end, err = l.write(batch, entries)
+	if err == nil && l.opts.FS != nil {
+		if err = batch.SyncWait(); err != nil { // concurrent appends share one sync
+			return 0, l.exitSoon(err)
+		}
+	}
+	return end, errors.Join(err, batch.Close())
+}
+
+// exitDelay is the time in which senders receive their errors.
+const exitDelay = time.Second
+
+// exitSoon ends the process after a failed write, and returns the error for the sender. The database cannot be written or
+// even closed afterwards, so only a new process can recover it.
+func (l *pebbleLog) exitSoon(cause error) error {
+	if !l.hasFailed.Swap(true) {
+		time.AfterFunc(exitDelay, func() { pebbleLogger{l.opts.Logger}.Fatalf("%v", cause) })
+	}
+	return fmt.Errorf("the inbox cannot be written: %w", cause)
 }
 
 // write assigns offsets to the entries and commits the batch, without waiting for the sync.

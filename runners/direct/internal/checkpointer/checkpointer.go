@@ -50,6 +50,7 @@ type Config struct {
 	Memory                                          int64
 	Restore, Storage                                string
 	CommitAfterUpload, AllowDropped, AllowChangedIO bool
+	AllowRepeatedOutput                             bool
 	Rebuild, AllowPartial                           []string
 	ForbidRebuild, WithholdPartial                  bool
 

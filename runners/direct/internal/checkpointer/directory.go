@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/quarantine"
@@ -90,7 +90,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		KeyGroups: backend.DefaultKeyGroups, Retain: d.Retain, Logger: d.Log, Synchronous: d.Host.Driver != nil,
 		CacheBytes: d.databaseCacheBytes(), Wait: 3 * time.Second,
 		Accept: d.checkCompatibility, Lease: lease,
-		WarnOfDuplicates: func() *slog.Logger { return warncode.OutputRepeated.Report(ctxlog.WithLogger(d.Context, d.Log)) },
+		AcceptFallback: d.acceptFallback,
 	})
 	if err != nil {
 		return nil, err
@@ -137,6 +137,23 @@ func (d *directorySaver) rejectScriptedSources() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// acceptFallback refuses to repeat the output of sinks, unless the user has allowed that.
+func (d *directorySaver) acceptFallback(f checkpoint.Fallback) error {
+	isSink := func(n *model.Node) bool {
+		_, ok := n.Spec.(engine.SinkSpec)
+		return ok
+	}
+	if !slices.ContainsFunc(d.Plan.Pipeline.Nodes(), isSink) {
+		return nil
+	}
+	if !d.AllowRepeatedOutput {
+		return permanentError{fmt.Errorf("%v, and its sinks would commit results a second time; restore the directory from a backup, "+
+			"or start once with -allow-repeated-output (millrace.Options.AllowRepeatedOutput) and remove the duplicates from destinations that append", f)}
+	}
+	warncode.OutputRepeated.Report(ctxlog.WithLogger(d.Context, d.Log)).Warn("sinks commit results a second time, because -allow-repeated-output is set", "cause", f.String())
+	return nil
 }
 
 // checkCompatibility rejects a checkpoint that the pipeline cannot resume from, before the directory is modified.

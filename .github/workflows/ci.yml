@@ -29,6 +29,6 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
           cache-dependency-path: "**/go.sum"
       - run: .ci/run ${{ matrix.steps }}

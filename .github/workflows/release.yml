@@ -15,7 +15,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
       # The output is outside the checkout, because an untracked file would mark the version as dirty.
       - run: .ci/release "$RUNNER_TEMP/release"
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "" "$RUNNER_TEMP"/release/*

@@ -22,7 +22,7 @@ jobs:
   soak:
     needs: list
     runs-on: ubuntu-latest
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     timeout-minutes: 240
     strategy:
       fail-fast: false

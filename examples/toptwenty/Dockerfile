@@ -4,7 +4,7 @@
 #   openssl rand -hex 16 > token
 #   docker run -p 8080:8080 -v toptwenty:/data -v "$PWD/token:/secret/token:ro" toptwenty
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -10,7 +10,7 @@ import (
 func TestErrorOnOnePlatformIsReported(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod":     "module example.com/m\n\ngo 1.26\n",
+		"go.mod":     "module example.com/m\n\ngo 1.27\n",
 		"m.go":       "package m\n\nfunc F() int { return limit }\n",
 		"m_linux.go": "package m\n\nconst limit = 1\n",
 	} {

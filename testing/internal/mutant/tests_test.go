@@ -11,7 +11,7 @@ import (
 )
 
 var module = map[string]string{
-	"go.mod": "module counting\n\ngo 1.26\n",
+	"go.mod": "module counting\n\ngo 1.27\n",
 	"count.go": `package counting
 
 const first = 1

@@ -18,8 +18,8 @@ import (
 // may change between Go releases, so the test runs only with the release that created the files. It is excluded under
 // the race detector, where it would take a minute and has no races to find.
 func TestPack(t *testing.T) {
-	if !strings.HasPrefix(runtime.Version(), "go1.26") {
-		t.Skipf("enable with: GOTOOLCHAIN=go1.26.8 go test ./examples/flights/data/prepare (the files were made with go1.26, this is %s)", runtime.Version())
+	if !strings.HasPrefix(runtime.Version(), "go1.27") {
+		t.Skipf("enable with: GOTOOLCHAIN=go1.27.8 go test ./examples/flights/data/prepare (the files were made with go1.27, this is %s)", runtime.Version())
 	}
 	files := map[string][]byte{"weather.csv.gz": data.Weather()}
 	if thorough.Enabled() {

@@ -18,8 +18,8 @@ var (
 
 // escapeReplacedBytes escapes U+FFFD in the members of a row whose Go value has invalid UTF-8.
 //
-// encoding/json replaces invalid UTF-8 with U+FFFD. Go 1.26 escapes that replacement but not a valid U+FFFD, and the
-// converters rely on the difference. Later versions escape neither, so only the Go value distinguishes them.
+// encoding/json replaces invalid UTF-8 with U+FFFD, so only the Go value distinguishes it from a valid U+FFFD. The
+// converters recognize the escaped form.
 func escapeReplacedBytes(object []byte, row reflect.Value) []byte {
 	if !bytes.Contains(object, replacement) {
 		return object

@@ -297,7 +297,7 @@ func TestIncompatibleChangesAreDetected(t *testing.T) {
 	)
 	load := func(t *testing.T, edits ...string) api {
 		dir := t.TempDir()
-		check(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module m\ngo 1.26\n"), 0o666))
+		check(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module m\ngo 1.27\n"), 0o666))
 		for in, code := range map[string]string{"a": a, "b": b, "internal/c": c} {
 			code = strings.NewReplacer(edits...).Replace("package " + path.Base(in) + "; " + code)
 			check(t, errors.Join(os.MkdirAll(filepath.Join(dir, in), 0o777), os.WriteFile(filepath.Join(dir, in, "x.go"), []byte(code), 0o666)))

@@ -42,7 +42,7 @@ func TestOnlyAReplacedByteIsEscaped(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			unescaped := bytes.ReplaceAll(object, escapedReplacement, replacement) // as from Go 1.27
+			unescaped := bytes.ReplaceAll(object, escapedReplacement, replacement)
 			for _, input := range [][]byte{object, unescaped} {
 				got := string(escapeReplacedBytes(input, reflect.ValueOf(row)))
 				if strings.Count(got, `\ufffd`) != want || strings.ReplaceAll(got, `\ufffd`, "\ufffd") != string(unescaped) {

@@ -117,7 +117,7 @@ func (b *batchDecoder) timestampOf(delta int64) model.Timestamp {
 	if uint64(millis) <= math.MaxInt64/1_000_000 {
 		return model.Timestamp(millis * 1000)
 	}
-	return eventTime(time.Unix(0, millis*1e6)) // overflows like the client's conversion
+	return eventTime(time.UnixMilli(millis))
 }
 
 // openEnvelopedBatch starts decoding the record batch that an envelope (a placeholder record; see envelope.go) carries.

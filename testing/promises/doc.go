@@ -13,8 +13,8 @@
 //
 //	go test -count=1 -run ReleasedAPI -record-api
 //
-// One compatible change is reported as well: moving a type to another package, with an alias in its place. If such moves
-// are the only reported changes, delete the file before running the command.
+// Two compatible changes are reported as well: widening a constraint, and moving a type to another package with an alias
+// in its place. If they are the only reported changes, delete the file before running the command.
 //
 // The version of golang.org/x/tools in go.mod writes and reads the file, so its format does not depend on the Go
 // compiler. Run the command after updating that module as well, to keep the file in its newest format.

@@ -352,10 +352,10 @@ func TestFallbackCheckpointIsCommitted(t *testing.T) {
 	}
 }
 
-// Starting without checkpoints is a fallback if the directory once had some, even if they have no commit record.
+// Starting without checkpoints is a fallback if the sinks have committed one. A crash during the first checkpoint is not.
 func TestAStartWithoutTheCheckpointsCanBeRefused(t *testing.T) {
 	l := newReopenedStore(t)
-	l.commit(false)
+	l.commit(true)
 	newest := l.commit(false)
 	if before, newer := l.FindFallbackCheckpoint(newest); len(newer) != 1 || before != newest-1 {
 		t.Errorf("the fallback for checkpoint %d is %d, with newer checkpoints %v", newest, before, newer)

@@ -20,7 +20,7 @@ func (s *Store) checkFallback(notes []commitRecord, leftovers []string) error {
 	var fallback Fallback
 	isFallback := len(s.skippedCheckpoints) > 0
 	if s.baseCheckpoint == nil {
-		isFallback = s.hadCheckpoints(notes, leftovers)
+		isFallback = hadCommitted(notes, leftovers)
 	} else {
 		fallback.To = s.baseCheckpoint.manifest
 		for _, committed := range notes {

@@ -39,24 +39,17 @@ func (s *Store) findLastID(notes []commitRecord) error {
 	return err
 }
 
-// hadCheckpoints reports whether the directory ever held a complete checkpoint. A recorded checkpoint ID does not prove
-// that it did, because a crash may have interrupted the first checkpoint, or the copying of a checkpoint into the
-// directory.
-func (s *Store) hadCheckpoints(notes []commitRecord, leftovers []string) bool {
-	unfinished := func(is func(id uint64) bool) bool {
-		return slices.ContainsFunc(leftovers, func(n string) bool {
-			n, tmp := strings.CutSuffix(n, tmpSuffix)
-			number, _, _ := strings.Cut(n, "-")
+// hadCommitted reports whether sinks have committed the output of a checkpoint in this directory. The record of a commit
+// does not prove that if a crash has interrupted the copying of its checkpoint into the directory.
+func hadCommitted(notes []commitRecord, leftovers []string) bool {
+	return slices.ContainsFunc(notes, func(note commitRecord) bool {
+		return !slices.ContainsFunc(leftovers, func(name string) bool {
+			name, isUnfinished := strings.CutSuffix(name, tmpSuffix)
+			number, _, _ := strings.Cut(name, "-")
 			id, err := strconv.ParseUint(number, 10, 64)
-			return tmp && err == nil && is(id)
+			return isUnfinished && err == nil && id == note.id
 		})
-	}
-	for _, n := range notes {
-		if !unfinished(func(id uint64) bool { return id == n.id }) {
-			return true
-		}
-	}
-	return s.lastID > 0 && !unfinished(func(id uint64) bool { return id == s.lastID || lastIDAfterCopy(id) == s.lastID })
+	})
 }
 
 // setLastID records id as the highest checkpoint ID. The next sync of the checkpoints directory makes this durable.

@@ -130,7 +130,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 	case host.Driver != nil:
 		c.fs = host.Driver.FS()
 	default:
-		c.fs = checkpoint.PrivateDisk
+		c.fs = checkpoint.PrivateDisk()
 	}
 	if c.Memory <= 0 {
 		if c.Memory = DefaultMemory; host.Driver == nil { // a simulation must not depend on the machine

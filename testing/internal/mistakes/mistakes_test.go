@@ -188,6 +188,7 @@ var nonConstructionErrors = map[string]string{
 	"io/sqlio.upserter.readPlan":                           "of a database that a mirror reads",
 	"io/logs.formatError":                                  "of a line",
 	"io/internal/filesource.File.reopen":                   "of a file",
+	"io/internal/filesource.liveFile.digestUpTo":           "of a file",
 	"io/internal/filesource.Text.detectFormat":             "of a file",
 	"io/internal/filesource.checkSupported":                "of a file",
 	"io/internal/filesource.detectCompression":             "of a file",

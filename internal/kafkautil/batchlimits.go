@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -36,7 +35,7 @@ func BatchBytes(r *kgo.Record) int {
 type BatchLimits struct {
 	mu               sync.Mutex
 	maxBytesByTopic  map[string]int32
-	retentionByTopic map[string]time.Duration
+	retentionByTopic map[string]Retention
 }
 
 // Limit returns the maximum batch size of a topic.
@@ -64,7 +63,7 @@ func (l *BatchLimits) IsCached(topic string) bool {
 // because another attempt would have the same result.
 func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) (int32, error) {
 	bytes := int32(defaultBatchLimit)
-	var retention time.Duration
+	var retention Retention
 	limited, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	err := Retry(limited, func() error {
@@ -88,7 +87,7 @@ func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) (
 	defer l.mu.Unlock()
 	if l.maxBytesByTopic == nil {
 		l.maxBytesByTopic = map[string]int32{}
-		l.retentionByTopic = map[string]time.Duration{}
+		l.retentionByTopic = map[string]Retention{}
 	}
 	l.maxBytesByTopic[topic] = bytes
 	l.retentionByTopic[topic] = retention

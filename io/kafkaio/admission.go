@@ -25,22 +25,15 @@ type admission struct {
 	// maxBytes is the producer's own limit for a record.
 	maxBytes int
 
-	// The last topic and its limit spare most records a lookup.
-	topic string
-	limit int
-
-	retention retentionCheck
+	// The settings of the last topic spare most records a lookup.
+	topic     string
+	limit     int
+	retention kafkautil.Retention
 }
 
 // admit converts a record for the producer. An error that the record has caused is an [engine.RejectionError].
 func (a *admission) admit(ctx context.Context, r *Record, m *model.Meta) (*kgo.Record, error) {
-	out, err := a.sink.toClientRecord(r, m)
-	if err == nil {
-		err = a.checkTopicAndSize(ctx, out)
-	}
-	if err == nil && a.retention.hasExpired(out, a.limits) {
-		a.sink.warnOfExpiredRecord(ctx, out, a.retention.period)
-	}
+	out, err := a.convert(ctx, r, m)
 	if !rejects.CausedByElement(err) {
 		return out, err
 	}
@@ -56,12 +49,34 @@ func (a *admission) admit(ctx context.Context, r *Record, m *model.Meta) (*kgo.R
 	return nil, fmt.Errorf("%w, or run with -quarantine-after 1 on the direct or Kafka runner", rejects.WithRemedy(rejected))
 }
 
+func (a *admission) convert(ctx context.Context, r *Record, m *model.Meta) (*kgo.Record, error) {
+	out, err := a.sink.toClientRecord(r, m)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.checkTopicAndSize(ctx, out); err != nil { // also looks up the retention
+		return nil, err
+	}
+
+	if chosen := a.sink.chosenTimestamp(r, m); !chosen.IsZero() {
+		out.Timestamp = chosen
+		warnIfExpired(ctx, out, a.retention)
+		return out, nil
+	}
+	if !expiresEarly(out.Timestamp, a.retention) {
+		return out, nil
+	}
+	moveEventTimeToHeader(out, m.Timestamp)
+	return out, a.checkTopicAndSize(ctx, out)
+}
+
 func (a *admission) checkTopicAndSize(ctx context.Context, r *kgo.Record) error {
 	if r.Topic != a.topic {
 		a.topic = r.Topic
 		a.limit = 0
 		if a.limits.IsCached(r.Topic) {
 			a.limit = min(int(a.limits.Limit(r.Topic)), a.maxBytes)
+			a.retention = a.limits.Retention(r.Topic)
 		}
 	}
 	size := kafkautil.BatchBytes(r)
@@ -75,6 +90,7 @@ func (a *admission) checkTopicAndSize(ctx context.Context, r *kgo.Record) error 
 	}
 	fetched, err := a.fetchLimit(ctx, r.Topic)
 	a.limit = min(int(fetched), a.maxBytes)
+	a.retention = a.limits.Retention(r.Topic)
 	switch {
 	case size <= a.limit:
 		return nil

@@ -89,7 +89,7 @@ func (b *batchDecoder) nextSlow(r *Record) (at model.Timestamp, ok bool) {
 		return 0, false
 	}
 	b.nextRecordPos, b.remainingRecords = len(b.records)-len(rest.Src), b.remainingRecords-1
-	return b.timestampOf(millis), true
+	return takeEventTime(r, b.timestampOf(millis)), true
 }
 
 // invalidIndex is an index past the end of any batch. Adding the value of a varint of up to four bytes to it does not

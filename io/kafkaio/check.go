@@ -36,7 +36,8 @@ func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
 			return err
 		}
 	}
-	size := recordOverheadBytes + len(r.Key) + len(r.Value)
+	// The event time is unknown here, so any record may need the header.
+	size := recordOverheadBytes + maxEventTimeHeaderBytes + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += headerOverheadBytes + len(h.Key) + len(h.Value)
 	}

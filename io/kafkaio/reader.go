@@ -299,7 +299,7 @@ func (r *reader) readFirstRecord(to *recordOutput) error {
 		}
 	} else if shouldEmit = r.advancePast(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl(); shouldEmit {
 		*to.nextRecordBuffer() = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
-		at = eventTime(rec.Timestamp)
+		at = takeEventTime(to.nextRecordBuffer(), eventTime(rec.Timestamp))
 	}
 	r.batch[0] = nil
 	r.batch = r.batch[1:]

@@ -98,7 +98,7 @@ func TestARecordNearTheLimitIsWrittenOrRejected(t *testing.T) {
 		defer p.w.Close()
 		const largest = 20000 - 76
 		for size := largest + 5; size > largest-5; size-- {
-			err := p.w.Write(ctx, &kafkaio.Record{Value: incompressibleBytes(size)}, &model.Meta{})
+			err := p.w.Write(ctx, &kafkaio.Record{Value: incompressibleBytes(size)}, &model.Meta{Timestamp: model.NoTimestamp})
 			if size > largest && !isRejection(err) || size <= largest && err != nil {
 				t.Errorf("%d bytes: got %v", size, err)
 			}

@@ -3,36 +3,72 @@ package kafkaio
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/model"
 )
 
-// A retentionCheck finds the records that are already older than the retention of their topic, such as the results of a
-// backfill. Brokers accept such records, and may delete them within minutes.
-type retentionCheck struct {
-	// The last topic and its retention spare most records a lookup.
-	topic  string
-	period time.Duration // 0 means unlimited
-}
+// Brokers delete records by timestamp, so the results of a backfill would expire at once if they had their event time.
+// The sink gives such a record the current time, and moves its event time to a header. The source reverses that.
 
-// hasExpired requires that the limits of the record's topic have been fetched.
-func (c *retentionCheck) hasExpired(r *kgo.Record, limits *kafkautil.BatchLimits) bool {
-	if r.Topic != c.topic {
-		c.topic = r.Topic
-		c.period = limits.Retention(r.Topic)
+// eventTimeHeader is the name of a record's last header if that has the event time, in decimal Unix milliseconds. It is
+// a stored format.
+const eventTimeHeader = "millrace.event-time"
+
+// maxEventTimeHeaderBytes is an upper bound of the header's encoded size.
+const maxEventTimeHeaderBytes = 40
+
+// maxAgeForUnknownRetention is small, because the retention may be only a few minutes.
+const maxAgeForUnknownRetention = time.Minute
+
+// expiresEarly reports whether a timestamp would cost its record more than half of the topic's retention.
+func expiresEarly(timestamp time.Time, retention kafkautil.Retention) bool {
+	if !retention.IsKnown {
+		return time.Since(timestamp) > maxAgeForUnknownRetention
 	}
-	return c.period > 0 && time.Since(r.Timestamp) > c.period
+	return retention.Period > 0 && time.Since(timestamp) > retention.Period/2
 }
 
-// warnOfExpiredRecord reports a data warning. The record is not an error, because a running consumer still receives it.
-func (s *topicSink) warnOfExpiredRecord(ctx context.Context, r *kgo.Record, retention time.Duration) {
+// moveEventTimeToHeader gives r the current time.
+func moveEventTimeToHeader(r *kgo.Record, eventTime model.Timestamp) {
+	header := Header{Key: eventTimeHeader, Value: strconv.AppendInt(nil, eventTime.Time().UnixMilli(), 10)}
+	r.Headers = append(slices.Clip(r.Headers), header) // the element owns the slice
+	r.Timestamp = time.Now()
+}
+
+// takeEventTime returns the event time of a fetched record with the given timestamp. It removes the event-time header,
+// which would be outdated in a result that copies the headers.
+func takeEventTime(r *Record, timestamp model.Timestamp) model.Timestamp {
+	last := len(r.Headers) - 1
+	if last < 0 || r.Headers[last].Key != eventTimeHeader {
+		return timestamp
+	}
+	millis, err := strconv.ParseInt(string(r.Headers[last].Value), 10, 64)
+	if err != nil || millis < int64(model.MinTimestamp)/1000 || millis > int64(model.MaxTimestamp)/1000 {
+		return timestamp // the sink did not write this header
+	}
+
+	r.Headers = r.Headers[:last:last]
+	if last == 0 {
+		r.Headers = nil
+	}
+	return model.Timestamp(millis * 1000)
+}
+
+// warnIfExpired reports a record whose timestamp the program has chosen, and which is already older than the retention.
+func warnIfExpired(ctx context.Context, r *kgo.Record, retention kafkautil.Retention) {
+	if retention.Period == 0 || time.Since(r.Timestamp) <= retention.Period {
+		return
+	}
 	if log := warncode.MessagesAtRisk.Report(ctx, r.Topic); log.Enabled(ctx, slog.LevelWarn) {
-		log.Warn("a record is older than the retention of its topic, so the brokers may delete it within minutes",
-			"topic", r.Topic, "timestamp", r.Timestamp.UTC(), "retention", retention,
-			"to do", "raise the topic's retention.ms, or set its message.timestamp.type to LogAppendTime; then write any deleted results again")
+		log.Warn("the job sets a timestamp that is older than the retention of its topic, so the brokers may delete the record within minutes",
+			"topic", r.Topic, "timestamp", r.Timestamp.UTC(), "retention", retention.Period,
+			"to do", "raise the topic's retention.ms, or remove WriteOptions.Timestamp or the METADATA column; then write any deleted results again")
 	}
 }

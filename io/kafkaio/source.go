@@ -41,7 +41,7 @@ type ReadOptions struct {
 	RefreshEvery time.Duration
 	// ToEnd makes the input bounded: each partition is read up to its end offset at the job's first start.
 	ToEnd bool
-	// Until ends each partition before its first record whose timestamp is Until or later. It requires ToEnd.
+	// Until ends each partition before its first record whose event time is Until or later. It requires ToEnd.
 	// Combine it with [At] to reprocess a time range.
 	Until time.Time
 	// Uncommitted also reads the records of open and aborted transactions.
@@ -69,7 +69,8 @@ func Read(p *model.Pipeline, opts ReadOptions, transformOpts ...model.Option) mo
 }
 
 // Source returns a source that reads Kafka topics. Each partition is a split. The event time of a record is its
-// producer or broker timestamp, or [model.NoTimestamp] if it has none.
+// producer or broker timestamp, or [model.NoTimestamp] if it has none. If [Sink] has moved the event time to a header,
+// the source takes it from there, and removes the header.
 //
 // The source has no watermark of its own, because the order of timestamps is unknown. Add one with
 // [source.WithWatermarks], or with [source.WithEventTime] if the event time is in the payload. Otherwise windows

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/warncode"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -183,13 +184,13 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, cu
 	if err != nil {
 		return wrapUnknownPartition(topics[0], 0, s.withRemedy(err))
 	}
-	starts, err := s.startOffsetResolver(ctx, admin, start, earliest, latest, topics)
+	starts, err := s.startOffsetResolver(ctx, admin, cursors, start, earliest, latest, topics)
 	if err != nil {
 		return err
 	}
 	until := func(*partitionCursor) (at int64, known bool) { return 0, false }
 	if !s.Until.IsZero() {
-		if until, err = s.startOffsetResolver(ctx, admin, At(s.Until), earliest, latest, topics); err != nil {
+		if until, err = s.startOffsetResolver(ctx, admin, cursors, At(s.Until), earliest, latest, topics); err != nil {
 			return err
 		}
 	}
@@ -222,7 +223,7 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, cu
 
 // startOffsetResolver returns a function that computes a partition's initial offset for the given Start. The function
 // returns false if the Start specifies no offset for that partition.
-func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Client, start Start, earliest, latest kadm.ListedOffsets, topics []string) (func(*partitionCursor) (int64, bool), error) {
+func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Client, cursors []partitionCursor, start Start, earliest, latest kadm.ListedOffsets, topics []string) (func(*partitionCursor) (int64, bool), error) {
 	listed := func(l kadm.ListedOffsets) func(*partitionCursor) (int64, bool) {
 		return func(p *partitionCursor) (int64, bool) {
 			at, err := lookupListedOffset(l, p)
@@ -246,12 +247,13 @@ func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Clien
 		if err != nil {
 			return nil, wrapUnknownPartition(topics[0], 0, s.withRemedy(err))
 		}
-		endOffsetOf := listed(latest)
-		at := listed(l)
+		found, err := s.seekEventTime(ctx, cursors, model.Timestamp(startMillis*1000), l, latest)
+		if err != nil {
+			return nil, err
+		}
 		return func(p *partitionCursor) (int64, bool) {
-			o, _ := at(p)
-			end, _ := endOffsetOf(p)
-			return min(o, end), true
+			o, _ := found.Lookup(p.topic, p.partition)
+			return o.At, true
 		}, nil
 	case atCommitted:
 		var offsets kadm.OffsetResponses

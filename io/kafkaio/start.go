@@ -29,7 +29,7 @@ func Earliest() Start { return Start{} }
 // Latest starts at the current end of each partition.
 func Latest() Start { return Start{at: atLatest} }
 
-// At starts with the first record whose timestamp is t or later. If there is none, it
+// At starts with the first record whose event time (see [Source]) is t or later. If there is none, it
 // starts at the end.
 func At(t time.Time) Start { return Start{at: atTime, time: t} }
 

@@ -36,7 +36,7 @@ type WriteOptions struct {
 	// topics. The default is [Murmur2], as in the Java client.
 	Partitioner Partitioner
 	// Timestamp returns the timestamp of a record, except for a retraction. If it is nil or returns the zero time, the
-	// timestamp is the element's event time, but not later than the current time.
+	// record has the default that [Sink] describes. Brokers delete a record whose timestamp is older than the retention.
 	Timestamp func(r *Record) time.Time
 	// Upserts treats the topic as a keyed table, which may be compacted: the last record for a key wins. The sink
 	// then accepts retractions; see [Sink]. With at-least-once writes, a crash may leave records that should have
@@ -56,7 +56,7 @@ type WriteOptions struct {
 // Write writes records, as [Sink] describes. Like message.Write, it accepts a transforms.DeadLetters for the records
 // that the sink rejects.
 //
-// The size limit counts 88 bytes per record and 10 per header. If the sink cannot look up the limit because of a fault
+// The size limit counts 128 bytes per record and 10 per header. If the sink cannot look up the limit because of a fault
 // of the cluster, a record above 1,000,012 bytes fails the job and produces no dead letter. With Upserts, a rejected
 // retraction goes to the dead letters and also deletes its row, provided that the tombstone (the key and headers) fits
 // the topic's limit.
@@ -70,6 +70,11 @@ func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...mode
 
 // Sink returns a sink that writes records to topics. It ignores a record's Partition and Offset. The Kafka timestamp
 // is the event time, clamped between 1970 and the present because brokers reject other values.
+//
+// Brokers apply retention by timestamp. A record whose event time is older than half of its topic's retention therefore
+// has the current time instead, and its event time in the header "millrace.event-time", as decimal Unix milliseconds.
+// If the sink may not describe the topic's configuration, that applies to every record older than a minute. [Source]
+// takes the event time from the header.
 //
 // Consumers with isolation level read_committed see each record exactly once, after the next checkpoint: each task
 // writes one transaction per checkpoint, which is committed when the checkpoint is durable. If the process dies between

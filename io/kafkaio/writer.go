@@ -77,11 +77,6 @@ const maxTopicLength = 249
 // toClientRecord converts r to a client record.
 func (s *topicSink) toClientRecord(r *Record, m *model.Meta) (*kgo.Record, error) {
 	out := &kgo.Record{Topic: s.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: recordTimestamp(m.Timestamp)}
-	if s.Timestamp != nil && !m.Pane.Retraction {
-		if at := s.Timestamp(r); !at.IsZero() {
-			out.Timestamp = at
-		}
-	}
 	if out.Topic == "" {
 		if out.Topic = r.Topic; out.Topic == "" {
 			return nil, errors.New("kafkaio: neither the record nor WriteOptions has a Topic; set one of them")
@@ -103,6 +98,14 @@ func (s *topicSink) toClientRecord(r *Record, m *model.Meta) (*kgo.Record, error
 		}
 	}
 	return out, nil
+}
+
+// chosenTimestamp returns the result of WriteOptions.Timestamp, or the zero time if the record has the default.
+func (s *topicSink) chosenTimestamp(r *Record, m *model.Meta) time.Time {
+	if s.Timestamp == nil || m.Pane.Retraction {
+		return time.Time{}
+	}
+	return s.Timestamp(r)
 }
 
 // recordTimestamp returns the timestamp of a record with event time t.

@@ -47,9 +47,6 @@ var (
 	ValueMissing = warning.Define("value-missing", warning.Changed,
 		"The input lacks a field or column, so its value is NULL, zero or a placeholder.",
 		"Correct the name, declare the field as optional, or make the producer send it.")
-	SchemaMismatch = warning.Define("schema-mismatch", warning.Changed,
-		"The schema of a message does not fit a column, whose value is therefore rounded, replaced or NULL.",
-		"Change the column or the schema as the log line advises.")
 	ColumnIgnored = warning.Define("column-ignored", warning.Changed,
 		"The values of a column are discarded, because the table lacks that column.",
 		"Add the column to the table, or remove it from the rows.")
@@ -115,9 +112,6 @@ var (
 	InboxRestored = warning.Define("inbox-restored", warning.AtRisk,
 		"An inbox was restored from a checkpoint, and lacks any messages that were acknowledged after it.",
 		"Nothing if the job stopped with that checkpoint. Otherwise make the senders repeat their later messages.")
-	KeySchemaUnverified = warning.Define("key-schema-unverified", warning.AtRisk,
-		"The record keys of a Kafka topic have several schemas, or their schemas cannot be read, so a table may hold a row twice.",
-		"Set `payload.KeyOptions.SchemaID` to the schema of the stored keys, or grant read access to the key subject.")
 	EventTimeImplausible = warning.Define("event-time-implausible", warning.AtRisk,
 		"Event times look like Unix times in the wrong unit, so rows may be in the wrong windows or dropped as late.",
 		"Correct the conversion of the source or transform that the log line names.")

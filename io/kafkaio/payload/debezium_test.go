@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -162,6 +163,28 @@ func TestBinaryKeysWithoutASubjectStayDistinct(t *testing.T) {
 	const key = "\x00\x00\x00\x01\x07\x00\x00\x01" // an int64 that begins like a schema ID
 	row, err := withRegisteredSchema(t, payload.JSON[visit](), sr.TypeJSON, jsonSchema).Row(t.Context(), kafkaio.Record{Topic: "visits", Key: []byte(key)})
 	if err != nil || row.Key != key {
+		t.Errorf("got %q, %v", row.Key, err)
+	}
+}
+
+func TestKeysWhoseSubjectIsForbiddenMustBeDeclaredVerbatim(t *testing.T) {
+	fake, client := schemaRegistry(t)
+	fake.SeedSchema("visits-value", 1, 9, sr.Schema{Schema: avroSchema})
+	fake.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		isKeySubject := strings.Contains(r.URL.Path, "visits-key")
+		if isKeySubject {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		return isKeySubject
+	})
+	format, err := payload.Avro[visit](visits).Registered(t.Context(), client, "visits-value")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tombstone := kafkaio.Record{Topic: "visits", Key: []byte("\x00\x00\x00\x00\x01\x02")}
+	_, err = format.Row(t.Context(), tombstone)
+	wantError(t, err, "grant read access", "KeyOptions.Verbatim")
+	if row, err := format.WithKeys(payload.KeyOptions{Verbatim: true}).Row(t.Context(), tombstone); err != nil || row.Key != string(tombstone.Key) {
 		t.Errorf("got %q, %v", row.Key, err)
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
@@ -29,6 +29,8 @@ type KeyOptions struct {
 	// SchemaID is the schema that keys are converted to. The default is the oldest version of the subject. Set it if
 	// the table's checkpoint holds keys of another version, or if the oldest version may be deleted permanently.
 	SchemaID int
+	// Verbatim compares keys as bytes, and needs no access to their subject. A new key schema then duplicates rows.
+	Verbatim bool
 }
 
 // WithKeys returns f with options for the keys of [Format.Row]. They apply only if f is [Format.Registered].
@@ -70,7 +72,7 @@ type keyConverter struct {
 
 // canonicalKey returns the table key for the key of a record.
 func (k *keyCanonicalizer) canonicalKey(ctx context.Context, topic string, key []byte) (string, error) {
-	if k == nil || k.registryClient == nil || len(key) < headerBytes || key[0] != 0 {
+	if k == nil || k.registryClient == nil || k.options.Verbatim || len(key) < headerBytes || key[0] != 0 {
 		return string(key), nil
 	}
 	converters, err := k.convertersFor(ctx, topic, int(binary.BigEndian.Uint32(key[1:])))
@@ -120,7 +122,7 @@ func (k *keyCanonicalizer) convertersFor(ctx context.Context, topic string, id i
 		return nil, err
 	}
 	if len(converters) > 0 && k.options.SchemaID == 0 {
-		warncode.KeySchemaUnverified.Report(ctx, topic, strconv.Itoa(id)).Warn("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
+		ctxlog.FromContext(ctx).Info("record keys have a newer schema; converting them to an older schema where possible, to avoid duplicate rows; if the table's checkpoint already holds keys with the newer schema ID, set payload.KeyOptions.SchemaID to that ID",
 			"topic", topic, "subject", subject, "schema_id", id, "converted_to", converters[0].id)
 	}
 	t.converters.Store(id, converters)
@@ -145,10 +147,10 @@ func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string,
 		case err == nil:
 			slices.SortFunc(versions, func(a, b sr.SubjectSchema) int { return a.Version - b.Version })
 			return subject, versions, nil
-		case responseErr == nil, k.options.Subject != "", responseErr.StatusCode != http.StatusNotFound && responseErr.StatusCode != http.StatusForbidden:
+		case responseErr != nil && responseErr.StatusCode == http.StatusForbidden:
+			return "", nil, fmt.Errorf("the schema registry denies access to the key subject %q, so a new key schema would duplicate rows; grant read access, or accept that with payload.KeyOptions.Verbatim: %w", subject, err)
+		case responseErr == nil, k.options.Subject != "", responseErr.StatusCode != http.StatusNotFound:
 			return "", nil, fmt.Errorf("subject %q: %w", subject, schemaregistry.WithRemedy(err))
-		case responseErr.StatusCode == http.StatusForbidden:
-			warncode.KeySchemaUnverified.Report(ctx, subject).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
 		}
 	}
 	return "", nil, nil

@@ -79,9 +79,9 @@ type node struct {
 	fullName, connectName string
 	// label is the JSON of the record's [schemas.BranchField], or "" if it has none.
 	label string
-	// field is the name of the field that declares the type, for warnings.
-	field string
-	warn  schemas.Warn
+	// field is the name of the field that declares the type, for onChange.
+	field    string
+	onChange schemas.Mismatch
 	// defaults returns the schema that encodes the default of each field.
 	defaults []func() (*avro.Schema, error)
 }
@@ -109,7 +109,7 @@ func compile(texts []schemaregistry.Schema, opts schemas.Options) (schemas.Codec
 		}
 	}
 
-	c := compiler{named: map[string]*node{}, debezium: opts.Debezium, warn: opts.Warn}
+	c := compiler{named: map[string]*node{}, debezium: opts.Debezium, onChange: opts.Mismatch}
 	root, err := c.node(schema.Root(), "", "")
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ type compiler struct {
 	named    map[string]*node // by full name
 	unions   []*node
 	debezium bool
-	warn     schemas.Warn
+	onChange schemas.Mismatch
 }
 
 func (c *compiler) node(s *avro.SchemaNode, namespace, field string) (*node, error) {
@@ -134,7 +134,7 @@ func (c *compiler) node(s *avro.SchemaNode, namespace, field string) (*node, err
 	if i < 0 {
 		return c.reference(s.Type, namespace)
 	}
-	n := &node{SchemaNode: s, kind: kind(i), field: field, warn: c.warn}
+	n := &node{SchemaNode: s, kind: kind(i), field: field, onChange: c.onChange}
 	if n.kind == recordKind || n.kind == enumKind || n.kind == fixedKind {
 		namespace = s.Namespace
 		name := s.Name

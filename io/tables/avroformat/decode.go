@@ -28,13 +28,21 @@ func (c codec) AppendJSON(b, data []byte) (_ []byte, _ *schemas.Shape, err error
 	if len(r.rest) > 0 {
 		return nil, nil, fmt.Errorf("%d bytes are left after the value", len(r.rest))
 	}
-	return b, c.shape, nil
+	return b, c.shape, r.mismatch
 }
 
 // A reader consumes Avro's binary encoding. It calls [value.Fail] for invalid data.
 type reader struct {
 	rest         []byte
 	elementsLeft int64
+	// mismatch is the error for the first changed value that the table does not accept.
+	mismatch error
+}
+
+func (r *reader) reportChange(n *node, problem, remedy string) {
+	if r.mismatch == nil {
+		r.mismatch = n.onChange(n.field, false, problem, remedy)
+	}
 }
 
 func (r *reader) long() int64 {
@@ -78,7 +86,7 @@ func (r *reader) value(b []byte, n *node, depth int) []byte {
 		if n.time.Unit != 0 {
 			units := r.long()
 			if logical.LosesMonths(n.connectName, units) {
-				n.warn(n.field, logical.MonthsWarning, logical.MonthsRemedy)
+				r.reportChange(n, logical.MonthsProblem, logical.MonthsRemedy)
 			}
 			return n.time.Append(b, units)
 		}
@@ -92,7 +100,7 @@ func (r *reader) value(b []byte, n *node, depth int) []byte {
 		if n.meaning == embeddedJSON && json.Valid(text) { // Debezium's placeholder is not valid, and stays a string
 			document := strings.TrimSpace(value.View(text))
 			if document == "null" {
-				n.warn(n.field, logical.JSONNullWarning, logical.JSONNullRemedy)
+				r.reportChange(n, logical.JSONNullProblem, logical.JSONNullRemedy)
 			}
 			return append(b, document...)
 		}

@@ -73,9 +73,6 @@ func (n *node) encodeScalar(b []byte, member string) ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			if n.time.Rounds(text) {
-				n.warn(n.field, "a time is rounded down to the milliseconds of its field", "register a version with microseconds, or apply date_trunc('milliseconds', ...)")
-			}
 		}
 		if err == nil && (n.kind == longKind || i == int64(int32(i))) {
 			return binary.AppendVarint(b, i), nil

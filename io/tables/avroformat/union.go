@@ -75,7 +75,6 @@ func (n *node) encodeUnion(b []byte, member string) ([]byte, error) {
 			var encoded []byte
 			encoded, err = branch.encode(binary.AppendVarint(b, int64(i)), member)
 			if err == nil {
-				n.warnOfOtherBranch(i, member, encoded[len(encoded):])
 				return encoded, n.checkTwins(i, member)
 			}
 		}
@@ -84,37 +83,6 @@ func (n *node) encodeUnion(b []byte, member string) ([]byte, error) {
 		err = n.mismatch(member)
 	}
 	return nil, err
-}
-
-// warnOfOtherBranch logs a scalar that may have been read from another branch than the chosen one.
-func (n *node) warnOfOtherBranch(chosen int, member string, scratch []byte) {
-	branch := n.children[chosen]
-	if branch.kind == nullKind || !branch.isPrimitive() {
-		return
-	}
-	for i, other := range n.children {
-		if i == chosen || other.jsonKind() != branch.jsonKind() {
-			continue
-		}
-		if _, err := other.encode(scratch, member); err == nil {
-			n.warn(n.field, "a value fits several branches of a union, so a copied value may change its branch",
-				"if readers depend on the branch, register a version with a field for each")
-			return
-		}
-	}
-}
-
-// jsonKind returns one kind for all types that are read as JSON strings, and one for those that are read as numbers.
-func (n *node) jsonKind() kind {
-	switch {
-	case n.time.Unit != 0:
-		return stringKind
-	case n.meaning == decimal, intKind <= n.kind && n.kind <= doubleKind:
-		return doubleKind
-	case stringKind <= n.kind && n.kind <= enumKind:
-		return stringKind
-	}
-	return n.kind
 }
 
 // checkTwins returns an error if a later record fits a value as well as the chosen branch.

@@ -20,7 +20,7 @@ func scriptedLoads(t *script.Table) scripted.Input {
 	in.Load = func(ctx context.Context, changes []scripted.Record) (any, error) {
 		var rows [][]sql.NullString
 		for _, c := range changes {
-			texts, err := service.ScriptedTexts(ctx, t, c.Element)
+			texts, err := service.ScriptedTexts(t, c.Element)
 			if err != nil {
 				return nil, err
 			}

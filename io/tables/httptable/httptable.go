@@ -28,7 +28,7 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["http"] = &script.Connector{
 			Name: "http", Read: read, Write: write, Secrets: []string{"url", "token"},
-			Options: service.Options("listen", "id_field", "id_header", "tls_cert"),
+			Options: service.Options("listen", "id_field", "id_header", "tls_cert", "lenient_columns"),
 		}
 	}
 }

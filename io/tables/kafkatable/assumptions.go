@@ -2,7 +2,6 @@ package kafkatable
 
 import (
 	"context"
-	"slices"
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -12,8 +11,8 @@ import (
 
 // This file logs the Debezium events that contradict what the table assumes about their source.
 
-// checkAssumptions examines a valid event. The members are those of its new or deleted row.
-func (d *decoder) checkAssumptions(ctx context.Context, r *record, v *envelope, members []string, e *keyholders.Event) {
+// checkAssumptions examines a valid event.
+func (d *decoder) checkAssumptions(ctx context.Context, r *record, v *envelope, e *keyholders.Event) {
 	// No event shows whether the source omits TRUNCATE.
 	if !d.hasLoggedTruncate.Load() && !d.hasLoggedTruncate.Swap(true) {
 		ctxlog.FromContext(ctx).Info("by default, Debezium omits TRUNCATE, and the table keeps the truncated rows", "table", d.table.Name,
@@ -26,16 +25,6 @@ func (d *decoder) checkAssumptions(ctx context.Context, r *record, v *envelope, 
 	if r.Key == nil && e.Kind == keyholders.Update && v.before == "" {
 		d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "an update has neither a record key nor its former row, so that row remains if the update has changed the PRIMARY KEY",
 			"set REPLICA IDENTITY FULL on the source table, or Debezium's message.key.columns")
-	}
-
-	// Unlike other JSON, an event has every column of its source.
-	if v.after != "" && slices.Contains(members, "") {
-		for i, member := range members {
-			if member == "" && d.table.Used[i] {
-				d.warnings.Warn(ctx, warncode.ValueMissing, d.table.Columns[i].Name, "an event lacks a column, which is therefore NULL",
-					"nothing, if the event is older than the column; if the column was dropped or renamed, change the declaration")
-			}
-		}
 	}
 	if e.IsUnique && d.deletesAnotherRow(r, v, e.Kind) {
 		d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "two rows seem to have shared a record key, and the deletion of one has removed the other",

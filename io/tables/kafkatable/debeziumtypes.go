@@ -2,7 +2,6 @@ package kafkatable
 
 import (
 	"cmp"
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -17,7 +16,6 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
 )
@@ -31,7 +29,8 @@ type debeziumTypes struct {
 	units []time.Duration
 	// decimals is the option decimal_handling, or "".
 	decimals string
-	warnings *service.Warnings
+	// hasOwnUnit marks the columns that time_unit names, and isLenient those in lenient_columns.
+	hasOwnUnit, isLenient []bool
 
 	schemas     sync.Map // the text of a schema -> []*connectSchema, by column
 	schemaCount atomic.Int64
@@ -61,8 +60,10 @@ func (s *connectSchema) field(name string) *connectSchema {
 
 var timeUnits = map[string]time.Duration{"milliseconds": time.Millisecond, "microseconds": time.Microsecond, "nanoseconds": time.Nanosecond}
 
-func newDebeziumTypes(t *script.Table, warnings *service.Warnings) *debeziumTypes {
-	d := &debeziumTypes{table: t, warnings: warnings, units: make([]time.Duration, len(t.Columns))}
+func newDebeziumTypes(t *script.Table) *debeziumTypes {
+	d := &debeziumTypes{table: t, units: make([]time.Duration, len(t.Columns))}
+	d.hasOwnUnit = make([]bool, len(t.Columns))
+	d.isLenient = service.LenientColumns(t)
 	if t.Has("decimal_handling") {
 		d.decimals = t.Choice("decimal_handling", "precise", "string")
 	}
@@ -84,6 +85,7 @@ func newDebeziumTypes(t *script.Table, warnings *service.Warnings) *debeziumType
 			t.Fail("time_unit", "option time_unit names column %s, which table %s lacks", name, t.Name)
 		}
 		d.units[column] = unit
+		d.hasOwnUnit[column] = true
 	}
 	for i, unit := range d.units {
 		// Debezium's durations are in microseconds, whatever the precision of the other columns.
@@ -122,7 +124,7 @@ func (d *debeziumTypes) columnSchemas(text string, isKey bool) ([]*connectSchema
 }
 
 // convert replaces the members of a row, or only those of the primary key. The schema is "" if the record has none.
-func (d *debeziumTypes) convert(ctx context.Context, members []string, schema string, part recordPart) (err error) {
+func (d *debeziumTypes) convert(members []string, schema string, part recordPart) (err error) {
 	var columns []*connectSchema
 	if schema != "" {
 		columns, err = d.columnSchemas(schema, part == recordKey)
@@ -138,8 +140,10 @@ func (d *debeziumTypes) convert(ctx context.Context, members []string, schema st
 		if columns != nil {
 			s = columns[i]
 		}
-		d.warnOfLoss(ctx, &c, members[i], s, d.units[i])
-		members[i], err = d.member(ctx, members[i], c.Type, s, d.units[i])
+		if err := d.checkMember(i, members[i], s); err != nil {
+			return err
+		}
+		members[i], err = d.member(members[i], c.Type, s, d.units[i])
 		if err != nil {
 			return fmt.Errorf("column %s: %w", c.Name, err)
 		}
@@ -147,25 +151,28 @@ func (d *debeziumTypes) convert(ctx context.Context, members []string, schema st
 	return nil
 }
 
-// warnOfLoss logs a member whose column will differ from that of the source.
-func (d *debeziumTypes) warnOfLoss(ctx context.Context, c *value.Field, member string, s *connectSchema, unit time.Duration) {
+// checkMember returns an error if a column that a query uses may differ from that of the source.
+func (d *debeziumTypes) checkMember(column int, member string, s *connectSchema) error {
+	if member == "" || member == "null" || !d.table.Used[column] || d.isLenient[column] {
+		return nil
+	}
+	c := &d.table.Columns[column]
+	isString := member[0] == '"'
 	switch k := c.Type.Kind; {
-	case member == "" || member == "null":
-	case k == value.JSON && s.Name == logical.DebeziumJSON && member == `"null"`:
-		d.warnings.Warn(ctx, warncode.ValueChanged, c.Name, logical.JSONNullWarning, logical.JSONNullRemedy)
-	case k == value.JSON && s.Type == "" && (strings.HasPrefix(member, `"{`) || strings.HasPrefix(member, `"[`)):
-		d.warnings.Warn(ctx, warncode.InputMisread, c.Name, "an event without a schema has a JSON document as a string, which is not parsed", "declare the column as text, and cast it to jsonb")
-	case s.Type == "" && d.decimals == "precise" && c.Type.Contains(value.Numeric) && (member[0] == '"' || member[0] == '['):
-		d.warnings.Warn(ctx, warncode.InputMisread, c.Name, "a decimal has no scale, so it is wrong by a power of ten if the source's scale differs from the declared one, as after a migration",
-			"set Debezium's decimal.handling.mode=string, or Kafka Connect's schemas.enable=true")
-	case s.Name == "" && (k == value.Timestamp || k == value.TimestampTZ) && member[0] != '"' && hasLargerUnit(member, unit):
-		d.warnings.Warn(ctx, warncode.InputMisread, c.Name, "a timestamp is early in 1970, and would be a recent one in a larger unit", "correct the column's entry in time_unit")
-	case k == value.Interval && member[0] != '"':
+	case k == value.JSON && s.mayBeJSON() && member == `"null"`:
+		return service.Mismatch(c.Name, logical.JSONNullProblem, logical.JSONNullRemedy)
+	case (k == value.Timestamp || k == value.TimestampTZ) && !isString && s.Name == "" && !d.hasOwnUnit[column] && hasLargerUnit(member, d.units[column]):
+		return service.Unsettled("column %s: %s is early in 1970, and would be a recent time in a larger unit; give the column its own entry in time_unit, such as '%[1]s milliseconds' or '%[1]s microseconds'", c.Name, member)
+	case k == value.Interval && !isString:
 		if n, err := strconv.ParseInt(member, 10, 64); err == nil && logical.LosesMonths(cmp.Or(s.Name, logical.MicroDuration), n) {
-			d.warnings.Warn(ctx, warncode.ValueChanged, c.Name, logical.MonthsWarning, logical.MonthsRemedy)
+			return service.Mismatch(c.Name, logical.MonthsProblem, logical.MonthsRemedy)
 		}
 	}
+	return nil
 }
+
+// mayBeJSON reports whether a string is a JSON document, if its column is declared as one.
+func (s *connectSchema) mayBeJSON() bool { return s.Name == logical.DebeziumJSON || s.Type == "" }
 
 // hasLargerUnit reports whether a number is a time in this century, if its unit is a larger one.
 func hasLargerUnit(member string, unit time.Duration) bool {
@@ -179,7 +186,7 @@ func hasLargerUnit(member string, unit time.Duration) bool {
 	return false
 }
 
-func (d *debeziumTypes) member(ctx context.Context, member string, t value.Type, s *connectSchema, unit time.Duration) (string, error) {
+func (d *debeziumTypes) member(member string, t value.Type, s *connectSchema, unit time.Duration) (string, error) {
 	if member == "" || member == "null" {
 		return member, nil
 	}
@@ -195,20 +202,20 @@ func (d *debeziumTypes) member(ctx context.Context, member string, t value.Type,
 	case k.IsNumber() && member[0] == '{':
 		return decimalMember(value.Member(member, "value"), value.Member(member, "scale"))
 	case k.IsNumber() && isString:
-		return d.numberMember(ctx, member, t, s)
+		return d.numberMember(member, t, s)
 	case t.Subtype == value.Bytea && isString:
 		return bytesMember(member, s)
-	case k == value.JSON && isString && s.Name == logical.DebeziumJSON:
+	case k == value.JSON && isString && s.mayBeJSON():
 		if text := strings.TrimSpace(value.Unquote(member)); json.Valid([]byte(text)) {
 			return text, nil
 		}
 	case k == value.Array && member[0] == '[':
-		return d.arrayMember(ctx, member, t, s, unit)
+		return d.arrayMember(member, t, s, unit)
 	}
 	return member, nil
 }
 
-func (d *debeziumTypes) arrayMember(ctx context.Context, array string, t value.Type, s *connectSchema, unit time.Duration) (string, error) {
+func (d *debeziumTypes) arrayMember(array string, t value.Type, s *connectSchema, unit time.Duration) (string, error) {
 	items := s.Items
 	if items == nil {
 		items = unknownSchema
@@ -216,7 +223,7 @@ func (d *debeziumTypes) arrayMember(ctx context.Context, array string, t value.T
 	b := []byte{'['}
 	hasChanged := false
 	for _, element := range value.Members(array) {
-		converted, err := d.member(ctx, element, t.Elem(), items, unit)
+		converted, err := d.member(element, t.Elem(), items, unit)
 		if err != nil {
 			return "", err
 		}
@@ -253,7 +260,7 @@ func timeMember(member string, t value.Type, s *connectSchema, unit time.Duratio
 }
 
 // numberMember converts a string, which has either digits or Base64.
-func (d *debeziumTypes) numberMember(ctx context.Context, member string, t value.Type, s *connectSchema) (string, error) {
+func (d *debeziumTypes) numberMember(member string, t value.Type, s *connectSchema) (string, error) {
 	switch {
 	case s.Name == logical.ConnectDecimal:
 		return decimalMember(member, s.Parameters.Scale)
@@ -275,9 +282,7 @@ func (d *debeziumTypes) numberMember(ctx context.Context, member string, t value
 	if _, err := value.ParseInput(value.Numeric.Type(), text, time.UTC); err != nil {
 		return "", fmt.Errorf("%.40s is not a number; if it is Debezium's default encoding of a decimal, set decimal_handling = 'precise', and declare the column as numeric(precision, scale), exactly as in the source", member)
 	}
-	d.warnings.Warn(ctx, warncode.InputMisread, "", "a decimal is valid both as digits and as Base64, and is read as digits",
-		"set decimal_handling = 'string' or 'precise', like Debezium's decimal.handling.mode")
-	return member, nil
+	return "", service.Unsettled("%.40s is valid both as digits and as Base64; set decimal_handling = 'precise' for Debezium's default decimal.handling.mode, or decimal_handling = 'string' for digits", member)
 }
 
 // decimalMember converts the unscaled value of a decimal, in Base64.

@@ -28,7 +28,9 @@ type decoder struct {
 	hasUniqueRecordKeys, infersUniqueKeys bool
 	// keepsHolders is set if the elements pass through package keyholders.
 	keepsHolders bool
-	warnings     *service.Warnings
+	// isLenient is the option lenient_columns, by column.
+	isLenient []bool
+	warnings  *service.Warnings
 
 	hasLoggedTruncate atomic.Bool
 }
@@ -36,11 +38,12 @@ type decoder struct {
 func newDecoder(t *script.Table, e encoding) *decoder {
 	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium, warnings: e.warnings}
 	d.keyColumns = slices.DeleteFunc(slices.Clone(t.Key), t.IsMetadata)
+	d.isLenient = service.LenientColumns(t)
 	d.hasUniqueRecordKeys = t.Bool("unique_record_keys")
 	d.infersUniqueKeys = !t.Has("unique_record_keys")
 	d.keepsHolders = d.debezium || !d.infersUniqueKeys && !d.hasUniqueRecordKeys
 	if strings.EqualFold(t.Text("format", ""), "debezium") {
-		d.types = newDebeziumTypes(t, e.warnings)
+		d.types = newDebeziumTypes(t)
 	} else {
 		service.RejectOptions(t, "unless the format is 'debezium'", "time_unit", "decimal_handling")
 	}
@@ -69,7 +72,7 @@ const (
 )
 
 // members returns the JSON value of each column in a part of a record. The schema is that of Kafka Connect, or "".
-func (d *decoder) members(ctx context.Context, scratch []string, object, schema string, part recordPart) ([]string, error) {
+func (d *decoder) members(scratch []string, object, schema string, part recordPart) ([]string, error) {
 	members, err := d.Members(scratch, object)
 	if err != nil || !d.debezium {
 		return members, err
@@ -80,7 +83,7 @@ func (d *decoder) members(ctx context.Context, scratch []string, object, schema 
 		}
 	}
 	if d.types != nil {
-		err = d.types.convert(ctx, members, schema, part)
+		err = d.types.convert(members, schema, part)
 	}
 	return members, err
 }
@@ -114,20 +117,20 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 		part = formerRow
 	}
 	var scratch [32]string
-	members, err := d.members(ctx, scratch[:0], object, event.schema, part)
+	members, err := d.members(scratch[:0], object, event.schema, part)
 	if err == nil {
-		err = d.setMetadata(ctx, members, r)
+		err = d.setMetadata(members, r)
 	}
 	keyObject := "{}"
 	if err == nil && r.Key != nil && len(d.keyColumns) > 0 {
-		keyObject, err = d.mergeKey(ctx, members, r)
+		keyObject, err = d.mergeKey(members, r)
 	}
 	switch {
 	case err != nil:
 	case e.Deleted:
 		e.Row, err = d.keyRow(members)
 	default:
-		e.Row, err = d.Row(ctx, members, object)
+		e.Row, err = d.newRow(members, object)
 	}
 	if err != nil {
 		return err
@@ -136,10 +139,23 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 		e.ChangedAt = d.timeOfDeletion(r, &event)
 	}
 	if !d.debezium {
-		d.describeUpsert(ctx, keyObject, e)
-		return nil
+		return d.describeUpsert(keyObject, e)
 	}
 	return d.describe(ctx, r, &event, keyObject, members, e)
+}
+
+// newRow converts the members of an inserted or updated row.
+func (d *decoder) newRow(members []string, object string) (value.Row, error) {
+	// Unlike other JSON, an event has every column of its source. A record with a schema has been checked against that.
+	if d.types != nil {
+		for i, member := range members {
+			if member == "" && d.table.Used[i] && !d.isLenient[i] && !d.table.NotNull[i] {
+				return "", service.Mismatch(d.table.Columns[i].Name, "the event lacks the column, which would be NULL",
+					"change the declaration if the source has dropped or renamed the column")
+			}
+		}
+	}
+	return d.Row(members, object)
 }
 
 func countMembers(object string) (n int) {
@@ -150,7 +166,7 @@ func countMembers(object string) (n int) {
 }
 
 // mergeKey adds the columns of a record's key to those of its value. It returns the key's object, which is empty for plain text.
-func (d *decoder) mergeKey(ctx context.Context, members []string, r *record) (keyObject string, _ error) {
+func (d *decoder) mergeKey(members []string, r *record) (keyObject string, _ error) {
 	key := r.Key
 	if r.resolvedKey != nil {
 		key = r.resolvedKey
@@ -164,7 +180,7 @@ func (d *decoder) mergeKey(ctx context.Context, members []string, r *record) (ke
 		if err == nil {
 			var schema string
 			keyObject, schema = cutSchema(object)
-			inKey, err = d.members(ctx, scratch[:0], keyObject, schema, recordKey)
+			inKey, err = d.members(scratch[:0], keyObject, schema, recordKey)
 		}
 		if err != nil {
 			return "", fmt.Errorf("key: %w", err)

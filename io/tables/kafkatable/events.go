@@ -61,11 +61,11 @@ var eventKinds = map[string]keyholders.Kind{
 // describe completes the element of a valid event. The members are those of its new or deleted row.
 func (d *decoder) describe(ctx context.Context, r *record, v *envelope, keyObject string, members []string, e *service.Element) (err error) {
 	e.Event = d.eventOf(r, v, keyObject)
-	d.checkAssumptions(ctx, r, v, members, &e.Event)
+	d.checkAssumptions(ctx, r, v, &e.Event)
 	if e.Deleted {
 		return nil
 	}
-	e.FormerRow, err = d.movedRow(ctx, v, members, e.Event.IsPartial)
+	e.FormerRow, err = d.movedRow(v, members, e.Event.IsPartial)
 	if e.FormerRow != "" {
 		e.Event.Kind = keyholders.Move
 		e.ChangedAt = d.timeOfDeletion(r, v)
@@ -74,7 +74,7 @@ func (d *decoder) describe(ctx context.Context, r *record, v *envelope, keyObjec
 }
 
 // describeSkipped gives the element of an invalid update its former row, because later events would not match that holder.
-func (d *decoder) describeSkipped(ctx context.Context, r *record, e *service.Element) {
+func (d *decoder) describeSkipped(_ context.Context, r *record, e *service.Element) {
 	e.FormerRow = ""
 	if !d.debezium || r.invalid != nil || r.Key != nil {
 		return
@@ -88,8 +88,8 @@ func (d *decoder) describeSkipped(ctx context.Context, r *record, e *service.Ele
 		return
 	}
 
-	before, err := d.members(ctx, nil, v.formerRow, v.schema, formerRow)
-	if err != nil || d.setMetadata(ctx, before, r) != nil {
+	before, err := d.members(nil, v.formerRow, v.schema, formerRow)
+	if err != nil || d.setMetadata(before, r) != nil {
 		return
 	}
 	if key, err := d.keyRow(before); err == nil {
@@ -204,12 +204,12 @@ func (d *decoder) isKeyField(name string) bool {
 
 // movedRow returns the former row of an update that has changed the declared key, or "". Debezium itself splits an update
 // into a deletion and an insert only for the key of its records.
-func (d *decoder) movedRow(ctx context.Context, v *envelope, after []string, isPartial bool) (value.Row, error) {
+func (d *decoder) movedRow(v *envelope, after []string, isPartial bool) (value.Row, error) {
 	if v.before == "" {
 		return "", nil
 	}
 	var scratch [32]string
-	before, err := d.members(ctx, scratch[:0], v.formerRow, v.schema, formerRow)
+	before, err := d.members(scratch[:0], v.formerRow, v.schema, formerRow)
 	if err != nil {
 		return "", fmt.Errorf("the row before the change: %w", err)
 	}
@@ -235,7 +235,7 @@ func (d *decoder) movedRow(ctx context.Context, v *envelope, after []string, isP
 	// A row that cannot be converted is treated like a partial one.
 	var whole []string
 	if !isPartial {
-		whole, _ = d.members(ctx, scratch[:0], v.formerRow, v.schema, newRow)
+		whole, _ = d.members(scratch[:0], v.formerRow, v.schema, newRow)
 	}
 	return d.withKnownColumns(key, whole), nil
 }

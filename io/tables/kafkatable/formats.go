@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -51,17 +52,31 @@ func (c connector) encodingOf(t *script.Table) (e encoding) {
 	}
 
 	api := registryClient(t)
+	check := mismatchCheck(t)
 	values := c.format(t, "format", format)
-	e.values = schemas.NewRegistry(api, values, schemas.Options{Debezium: e.debezium, Message: t.Text("message", "")}, e.warnings)
+	e.values = schemas.NewRegistry(api, values, schemas.Options{Debezium: e.debezium, Message: t.Text("message", ""), Mismatch: check})
 	keyFormat := format
 	if t.Has("key_format") {
 		keyFormat = t.Choice("key_format", "plain", "json", "avro", "protobuf")
 	}
 	if keyFormat != "plain" {
 		keys := c.format(t, "key_format", keyFormat)
-		e.keys = schemas.NewRegistry(api, keys, schemas.Options{Debezium: e.debezium, Message: t.Text("key_message", "")}, e.warnings)
+		e.keys = schemas.NewRegistry(api, keys, schemas.Options{Debezium: e.debezium, Message: t.Text("key_message", ""), Mismatch: check})
 	}
 	return e
+}
+
+// mismatchCheck returns the function that accepts a changed value if its column is undeclared, unused or lenient.
+func mismatchCheck(t *script.Table) schemas.Mismatch {
+	isLenient := service.LenientColumns(t)
+	return func(field string, isWritten bool, problem, remedy string) error {
+		for i, c := range t.Columns {
+			if columnname.Fold(c.Name) == columnname.Fold(field) && (isWritten || t.Used[i]) && !isLenient[i] {
+				return service.Mismatch(c.Name, problem, remedy)
+			}
+		}
+		return nil
+	}
 }
 
 func (c connector) format(t *script.Table, option, name string) schemas.Format {

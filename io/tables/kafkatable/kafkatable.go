@@ -12,10 +12,13 @@
 // has the fields as they were written. A value written by INSERT INTO may lack the columns of the primary key; any
 // other column needs a field.
 //
-// After a schema change, these are errors to which on_error = 'skip' does not apply: a removed field without a default,
-// a value that the column cannot hold, a decimal that it would round, and no value for a NOT NULL column that another
-// version has. A nullable column that no query uses is NULL instead. If a Protobuf enum value is renamed, or a field
-// name moves to another number, each record has the names of its own schema, with a warning.
+// These are errors to which on_error = 'skip' does not apply: a value that the column cannot hold after a schema change, a
+// decimal that it would then round, and no value for a NOT NULL column that another version has. A nullable column that no
+// query uses is NULL instead.
+//
+// So are these, unless lenient_columns lists the column: a removed field, a column that no version has, a renamed Protobuf
+// enum value, and a field name that has moved to another number. A lenient column has the field's default or NULL, and the
+// names of each record's own schema. A field of a struct may be missing from a branch of a union.
 //
 // # Keys, tombstones and headers
 //
@@ -31,12 +34,13 @@
 // keep_deletions, a record that follows a deletion is valid from its own event time, even if that is earlier.
 //
 // The last of several headers with one name counts. A binary header, or a binary key in a text column, is read in the
-// form \x01ff, and is not converted back when it is written.
+// form \x01ff, and is converted back when it is written.
 //
 // # Debezium
 //
 // In Debezium's events, a boolean column also reads integers, as MySQL sends them. Without a schema, a bytea is read
-// from Base64. With a schema, a JSON column that holds null is NULL.
+// from Base64. A jsonb column parses the string in which Debezium sends a document. The document null is an error, because
+// it would be read as NULL.
 //
 // A Debezium row that was stored with unique_record_keys = true has no holder until its next event. An update of its
 // key deletes the stored row only if that equals the event's former row. FOR SYSTEM_TIME AS OF still finds the row
@@ -67,7 +71,7 @@ func Connector() streamsql.Option { return ConnectorWith() }
 func ConnectorWith(formats ...Format) streamsql.Option {
 	c := connector{formats}
 	options := service.Options("brokers", "topic", "format", "start", "to_end", "group_id", "keep_deletions", "at_least_once",
-		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url", "ownership")
+		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url", "ownership", "lenient_columns")
 	return func(s *script.Session) {
 		s.Connectors["kafka"] = &script.Connector{
 			Name: "kafka", Read: c.read, Write: c.write, StoresByKey: true,

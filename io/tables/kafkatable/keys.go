@@ -1,7 +1,6 @@
 package kafkatable
 
 import (
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/keyholders"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -65,13 +63,9 @@ func plainKeyEncoder(column value.Field) func(value.Row) script.Record {
 
 // describeUpsert completes the element of a record that is not a Debezium event. If the record's key has more columns than
 // the declared one, the records of several keys may hold one row.
-func (d *decoder) describeUpsert(ctx context.Context, keyObject string, e *service.Element) {
+func (d *decoder) describeUpsert(keyObject string, e *service.Element) error {
 	if !d.keepsHolders {
-		if e.Deleted && d.infersUniqueKeys && countMembers(keyObject) > len(d.keyColumns) {
-			d.warnings.Warn(ctx, warncode.ChangesAmbiguous, "", "a tombstone has more key columns than the PRIMARY KEY, so it may delete the row of another record key",
-				"set unique_record_keys = false, and read the topic again; or set it to true, if two record keys never share a PRIMARY KEY")
-		}
-		return
+		return d.checkKeyWidth(keyObject)
 	}
 
 	e.Event.Kind = keyholders.Update
@@ -80,7 +74,7 @@ func (d *decoder) describeUpsert(ctx context.Context, keyObject string, e *servi
 	}
 	if countMembers(keyObject) <= len(d.keyColumns) {
 		e.Event.IsUnique = true
-		return
+		return nil
 	}
 	e.Event.HasKey = true
 	e.Event.IsPartial = true
@@ -88,4 +82,20 @@ func (d *decoder) describeUpsert(ctx context.Context, keyObject string, e *servi
 		// A sum does not depend on the order of the members.
 		e.Event.RecordKey += keyholders.Digest(keyholders.Digest(keyholders.Digest(0, name), member), name)
 	}
+	return nil
+}
+
+// checkKeyWidth returns an error if several record keys may share a row, and the table does not say whether they do. The
+// first tombstone would be too late for that, because the remedy needs the holders of the earlier records.
+func (d *decoder) checkKeyWidth(keyObject string) error {
+	if !d.infersUniqueKeys || countMembers(keyObject) <= len(d.keyColumns) {
+		return nil
+	}
+	isWholeKey := func(m script.MetadataColumn) bool { return m.Name == "key" && slices.Contains(d.table.Key, m.Column) }
+	if slices.ContainsFunc(d.table.Metadata, isWholeKey) {
+		return nil
+	}
+	return service.Unsettled("the record's key %.80s has more columns than the PRIMARY KEY, so a record could replace or delete the row of another key; "+
+		"add those columns to the PRIMARY KEY, or set unique_record_keys = true if two record keys never share a PRIMARY KEY; "+
+		"otherwise set unique_record_keys = false, and read the topic from its start", keyObject)
 }

@@ -1,7 +1,7 @@
 package kafkatable
 
 import (
-	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -36,7 +35,7 @@ func hasMetadata(t *script.Table, name string) bool {
 var instant = logical.Time{Kind: value.TimestampTZ, Unit: time.Microsecond}
 
 // setMetadata sets the members of the METADATA columns. They are valid until the next record.
-func (d *decoder) setMetadata(ctx context.Context, members []string, r *record) (err error) {
+func (d *decoder) setMetadata(members []string, r *record) (err error) {
 	b := r.scratch[:0]
 	for _, m := range d.table.Metadata {
 		start := len(b)
@@ -49,7 +48,6 @@ func (d *decoder) setMetadata(ctx context.Context, members []string, r *record) 
 		case m.Name == "offset":
 			b = strconv.AppendInt(b, r.Offset, 10)
 		case m.Name == "headers":
-			d.warnOfHeaders(ctx, column.Name, r.Headers)
 			b = appendHeaders(b, r.Headers)
 		case m.Name == "timestamp" && r.timestamp != model.NoTimestamp:
 			b = instant.Append(b, int64(r.timestamp))
@@ -65,9 +63,6 @@ func (d *decoder) setMetadata(ctx context.Context, members []string, r *record) 
 			}
 			b = append(b, strings.TrimSpace(value.View(r.Key))...)
 		default:
-			if isBinary(r.Key) {
-				d.warnings.Warn(ctx, warncode.ValueChanged, column.Name, "a binary key is read in hexadecimal, and would be written as that text", "declare the column as bytea")
-			}
 			b = appendText(b, r.Key)
 		}
 		members[m.Column], err = service.MatchFields(column.Type, value.View(b[start:]))
@@ -79,19 +74,6 @@ func (d *decoder) setMetadata(ctx context.Context, members []string, r *record) 
 	return nil
 }
 
-// warnOfHeaders logs the headers that a JSON object does not keep as they are.
-func (d *decoder) warnOfHeaders(ctx context.Context, column string, headers []kafkaio.Header) {
-	const remedy = "to copy such headers, use package kafkaio"
-	for i, h := range headers {
-		if isBinary(h.Value) {
-			d.warnings.Warn(ctx, warncode.ValueChanged, column, "a binary header is read in hexadecimal, and would be written as that text", remedy)
-		}
-		if slices.ContainsFunc(headers[:i], func(o kafkaio.Header) bool { return o.Key == h.Key }) {
-			d.warnings.Warn(ctx, warncode.ValueChanged, column, "a record has several headers with one name, and only the last is read", remedy)
-		}
-	}
-}
-
 func isBinary(data []byte) bool { return !utf8.Valid(data) || slices.Contains(data, 0) }
 
 // appendText appends bytes as a JSON string. Binary data has the text of a bytea.
@@ -100,6 +82,16 @@ func appendText(b, data []byte) []byte {
 		return logical.AppendBytes(b, data)
 	}
 	return value.AppendQuoted(b, value.View(data))
+}
+
+// bytesOf is the inverse of appendText, so that a copied key or header keeps its bytes. The result is not nil.
+func bytesOf(text string) []byte {
+	if digits, ok := strings.CutPrefix(text, `\x`); ok {
+		if data, err := hex.DecodeString(digits); err == nil && isBinary(data) {
+			return data
+		}
+	}
+	return append([]byte{}, text...)
 }
 
 func appendHeaders(b []byte, headers []kafkaio.Header) []byte {
@@ -146,16 +138,13 @@ func (w *writer) setProperties(r *kafkaio.Record, row value.Row) {
 		case m.Name == "key" && column.Type.Subtype == value.Bytea:
 			r.Key = append([]byte{}, v.Bytes()...)
 		case m.Name == "key":
-			r.Key = append([]byte{}, value.Format(column.Type, v, time.UTC)...)
+			r.Key = bytesOf(value.Format(column.Type, v, time.UTC))
 		case m.Name == "headers":
 			r.Headers = headersOf(column.Name, string(value.AppendJSON(nil, column.Type, v, w.table.Zone)))
 		case v.N < 0:
 			value.Fail("column %s is before 1970, which is not a valid Kafka timestamp; use greatest, or write NULL", column.Name)
 		default:
 			r.Offset = v.N/1000 + 1
-			if v.N%1000 != 0 {
-				w.warn(column.Name, "a time is rounded down to the milliseconds of a Kafka timestamp", "apply date_trunc('milliseconds', ...), and write the exact time to another column")
-			}
 		}
 	}
 }
@@ -176,7 +165,7 @@ func headersOf(column, object string) (headers []kafkaio.Header) {
 	for key, member := range value.Members(object) {
 		h := kafkaio.Header{Key: key}
 		if member != "null" {
-			h.Value = append([]byte{}, logical.Text(member)...)
+			h.Value = bytesOf(logical.Text(member))
 		}
 		headers = append(headers, h)
 	}

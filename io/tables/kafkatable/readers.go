@@ -13,13 +13,14 @@ import (
 type readers struct{ key, valueWithKey, valueAlone *schemas.Reader }
 
 func readersOf(t *script.Table, debezium bool) readers {
+	isLenient := service.LenientColumns(t)
 	columns := func(hasKey bool) (columns []schemas.Column) {
 		for i, c := range t.Columns {
 			if !t.IsMetadata(i) {
 				// The source itself checks a NOT NULL column.
 				isUsed := t.Used[i] || t.NotNull[i]
 				isKey := slices.Contains(t.Key, i)
-				columns = append(columns, schemas.Column{Field: c, IsUsed: isUsed, NotNull: t.NotNull[i], IsKey: isKey, IsOptional: hasKey && isKey})
+				columns = append(columns, schemas.Column{Field: c, IsUsed: isUsed, NotNull: t.NotNull[i], IsKey: isKey, IsOptional: hasKey && isKey, IsLenient: isLenient[i]})
 			}
 		}
 		return columns

@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/lists"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -30,11 +29,6 @@ func write(t *script.Table, out script.Output, e encoding) error {
 	w, err := newWriter(t)
 	if err != nil {
 		return err
-	}
-
-	ctx := service.LogContext(out.Rows.Pipeline())
-	w.warn = func(column, message, remedy string) {
-		e.warnings.Warn(ctx, warncode.ValueChanged, column, message, remedy)
 	}
 
 	topic := strings.TrimSpace(t.Required("topic"))
@@ -63,7 +57,6 @@ type writer struct {
 	// content has the columns of a record's value.
 	content                []int
 	encodeKey, encodeValue func(value.Row) script.Record
-	warn                   schemas.Warn
 }
 
 func newWriter(t *script.Table) (*writer, error) {

@@ -23,7 +23,7 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["nats"] = &script.Connector{
 			Name: "nats", Read: read, Write: write, Secrets: []string{"url"},
-			Options: service.Options("stream", "subject", "start", "to_end", "domain", "credentials_file", "tls_ca", "tls_cert"),
+			Options: service.Options("stream", "subject", "start", "to_end", "domain", "credentials_file", "tls_ca", "tls_cert", "lenient_columns"),
 		}
 	}
 }

@@ -20,7 +20,7 @@ func describeForScripts(t *script.Table, c *model.Collection) {
 	in.IsTable = true
 	in.FollowsClock = true
 	in.Convert = func(ctx context.Context, object any, deletes bool) (any, error) {
-		texts, err := service.ScriptedTexts(ctx, t, object)
+		texts, err := service.ScriptedTexts(t, object)
 		if err != nil {
 			return nil, err
 		}

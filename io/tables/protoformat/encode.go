@@ -1,6 +1,7 @@
 package protoformat
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
@@ -22,7 +23,7 @@ import (
 func (c *codec) AppendBinary(b []byte, object string) (_ []byte, err error) {
 	defer value.Catch(&err)
 	m := dynamicpb.NewMessage(c.written)
-	if err := protojson.Unmarshal(c.respellMessage(nil, c.written, object), m); err != nil {
+	if err := protojson.Unmarshal(c.respellMessage(nil, "", c.written, object), m); err != nil {
 		return nil, err
 	}
 
@@ -45,7 +46,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func (c *codec) respellMessage(b []byte, m protoreflect.MessageDescriptor, member string) []byte {
+// respellMessage appends a message that is part of a column, or the whole row if the column is "".
+func (c *codec) respellMessage(b []byte, column string, m protoreflect.MessageDescriptor, member string) []byte {
 	text := logical.Text(member)
 	switch name := m.FullName(); {
 	case name == timestampName:
@@ -63,7 +65,7 @@ func (c *codec) respellMessage(b []byte, m protoreflect.MessageDescriptor, membe
 		unscaled := must(logical.Unscaled(text, len(text), len(fraction), 0))
 		return fmt.Appendf(b, `{"value":%q,"scale":%d}`, base64.StdEncoding.EncodeToString(unscaled), len(fraction))
 	case isWrapper(m):
-		return c.respellValue(b, m.Fields().Get(0), member)
+		return c.respellValue(b, column, m.Fields().Get(0), member)
 	case isJSON(m), member[0] != '{':
 		return append(b, member...)
 	}
@@ -71,14 +73,23 @@ func (c *codec) respellMessage(b []byte, m protoreflect.MessageDescriptor, membe
 	b = append(b, '{')
 	for key, member := range value.Members(member) {
 		f := fieldOf(m, key)
+		column := cmp.Or(column, key)
 		if member != "null" {
 			b = append(value.AppendQuoted(logical.Separate(b), f.JSONName()), ':')
-			b = c.respellField(b, f, member)
+			b = c.respellField(b, column, f, member)
 		} else if !f.HasPresence() || f.HasDefault() {
-			c.warn(string(f.Name()), "NULL is written to a field that readers see as its default, such as 0", "make the field optional and without a default, or use coalesce")
+			c.checkLostNull(column, f)
 		}
 	}
 	return append(b, '}')
+}
+
+// checkLostNull fails unless the table accepts that a NULL in a column is written as the default of field f.
+func (c *codec) checkLostNull(column string, f protoreflect.FieldDescriptor) {
+	problem := fmt.Sprintf("NULL is written to field %s, which readers would see as its default, such as 0", f.Name())
+	if err := c.onChange(column, true, problem, "use coalesce, make the field optional and without a default"); err != nil {
+		value.Fail("%v", err)
+	}
 }
 
 func fieldOf(m protoreflect.MessageDescriptor, column string) protoreflect.FieldDescriptor {
@@ -95,30 +106,30 @@ func fieldOf(m protoreflect.MessageDescriptor, column string) protoreflect.Field
 	return nil
 }
 
-func (c *codec) respellField(b []byte, f protoreflect.FieldDescriptor, member string) []byte {
+func (c *codec) respellField(b []byte, column string, f protoreflect.FieldDescriptor, member string) []byte {
 	switch {
 	case f.IsMap() && member[0] == '{':
 		b = append(b, '{')
 		for key, element := range value.Members(member) {
 			b = append(value.AppendQuoted(logical.Separate(b), key), ':')
-			b = c.respellValue(b, f.MapValue(), element)
+			b = c.respellValue(b, column, f.MapValue(), element)
 		}
 		return append(b, '}')
 	case f.IsList() && member[0] == '[':
 		b = append(b, '[')
 		for _, element := range value.Members(member) {
-			b = c.respellValue(logical.Separate(b), f, element)
+			b = c.respellValue(logical.Separate(b), column, f, element)
 		}
 		return append(b, ']')
 	}
-	return c.respellValue(b, f, member)
+	return c.respellValue(b, column, f, member)
 }
 
-func (c *codec) respellValue(b []byte, f protoreflect.FieldDescriptor, member string) []byte {
+func (c *codec) respellValue(b []byte, column string, f protoreflect.FieldDescriptor, member string) []byte {
 	switch {
 	case member == "null":
 	case f.Message() != nil:
-		return c.respellMessage(b, f.Message(), member)
+		return c.respellMessage(b, column, f.Message(), member)
 	case f.Kind() == protoreflect.StringKind:
 		return value.AppendQuoted(b, logical.Text(member))
 	case f.Kind() == protoreflect.BytesKind:

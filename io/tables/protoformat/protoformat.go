@@ -43,14 +43,14 @@ type codec struct {
 	// readsOnlyWritten is set if the table names its message.
 	readsOnlyWritten bool
 
-	shapes shapes
-	roots  []*schemas.Shape
-	warn   schemas.Warn
+	shapes   shapes
+	roots    []*schemas.Shape
+	onChange schemas.Mismatch
 }
 
 func compile(texts []schemaregistry.Schema, opts schemas.Options) (schemas.Codec, error) {
 	var files protoregistry.Files
-	c := &codec{readsOnlyWritten: opts.Message != "", shapes: shapes{}, warn: opts.Warn}
+	c := &codec{readsOnlyWritten: opts.Message != "", shapes: shapes{}, onChange: opts.Mismatch}
 	for _, s := range texts {
 		descriptor := new(descriptorpb.FileDescriptorProto)
 		data, err := base64.StdEncoding.DecodeString(s.Text)

@@ -2,6 +2,7 @@ package sqltables_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
@@ -30,19 +31,6 @@ func TestDoubtfulDebeziumEventsAreLogged(t *testing.T) {
 			input{"int", "", []string{`{"op":"u","after":{"id":1,"v":1}}`}},
 			input{"int", "", []string{event("u", 1, `"after":{"id":1,"v":1}`)}},
 		},
-		"an event lacks a column": {
-			input{"int", "", []string{insert(1, "1"), event("u", 2, `"after":{"id":1,"renamed":1}`)}},
-			input{"int", "", []string{insert(1, "null")}},
-		},
-		"a decimal has no scale": {
-			input{"numeric(6,2)", ", decimal_handling = 'precise'", []string{insert(1, `"BAg="`)}},
-			input{"numeric(6,2)", ", decimal_handling = 'string'", []string{insert(1, `"10.32"`)}},
-		},
-		"a number is rounded": {input{"numeric(6,2)", "", []string{insert(1, "0.0049")}}, input{"numeric(6,4)", "", []string{insert(1, "0.0049")}}},
-		"early in 1970": {
-			input{"timestamp", ", time_unit = 'microseconds'", []string{insert(1, "1767225600000")}},
-			input{"timestamp", ", time_unit = 'milliseconds'", []string{insert(1, "1767225600000")}},
-		},
 	} {
 		read := func(in input) string {
 			c := newCluster(t)
@@ -54,15 +42,57 @@ func TestDoubtfulDebeziumEventsAreLogged(t *testing.T) {
 	}
 }
 
-func TestDoubtfulRecordsAreLoggedWhenWritten(t *testing.T) {
+func TestADoubtfulDebeziumValueStopsTheJobUntilAnOptionSettlesIt(t *testing.T) {
 	t.Parallel()
-	c, r := newCluster(t), newRegistry(t)
-	insert := c.table("o", "n int, at timestamptz METADATA FROM 'timestamp'", "") + "INSERT INTO o VALUES "
-	sqljob.Contains(t, sqljob.Run(t, insert+"(1, '2026-01-01 00:00:00.0011')"), "rounded down", "column=at")
-	sqljob.Lacks(t, sqljob.Run(t, insert+"(1, '2026-01-01 00:00:00.001')"), "rounded down")
+	const lenient = ", lenient_columns = 'v'"
+	for name, test := range map[string]struct{ column, member, options, cause, remedy, want string }{
+		"Base64":  {"numeric(10,2)", `"v":"1234"`, "", "both as digits and as Base64", ", decimal_handling = 'precise'", "-26588.24"},
+		"digits":  {"numeric(10,2)", `"v":"1234"`, "", "both as digits and as Base64", ", decimal_handling = 'string'", "1234.00"},
+		"renamed": {"int", `"renamed":1`, "", "the event lacks the column", lenient, ""},
+		"months":  {"interval", `"v":2629800000000`, "", "interval.handling.mode", lenient, "730:30:00"},
+		"null":    {"jsonb", `"v":"null"`, "", "the JSON document null", lenient, ""},
+		"unit":    {"timestamp", `"v":1767225600000`, ", time_unit = 'microseconds'", "early in 1970", ", time_unit = 'v milliseconds'", "2026-01-01 00:00:00"},
+		"1970":    {"timestamp", `"v":1767225600000`, ", time_unit = 'microseconds'", "early in 1970", ", time_unit = 'v microseconds'", "1970-01-21 10:53:45.6"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.produce(`{"id":1}|{"op":"c","after":{"id":1,` + test.member + `}}`)
+			script := func(options string) string {
+				return c.table("t", "id int PRIMARY KEY, v "+test.column, ", format = 'debezium'"+skipsToEnd+options) + "SELECT * FROM t"
+			}
+			option, _, _ := strings.Cut(test.remedy[2:], " ")
+			sqljob.Start(t, script(test.options)).Fails("offset 0", "column v", test.cause, option)
+			sqljob.Equal(t, sqljob.Run(t, script(test.remedy)), "id,v\n1,"+test.want+"\n")
+		})
+	}
+}
 
-	r.avro("out-value", avroRecord("R", `{"name": "n", "type": ["null", "string", "int", "long"]}`))
-	insert = c.table("o", "n bigint", r.options("avro")) + "INSERT INTO o VALUES "
-	sqljob.Contains(t, sqljob.Run(t, insert+"(1)"), "several branches", "column=n")
-	sqljob.Lacks(t, sqljob.Run(t, insert+"(5000000000), (NULL)"), "several branches")
+func TestAStoredJobResumesAfterItsSourceDropsAColumn(t *testing.T) {
+	t.Parallel()
+	c, dir := newCluster(t), t.TempDir()
+	script := func(options string) string {
+		return c.table("t", "id int PRIMARY KEY, v int, unused int", ", format = 'debezium'"+options) + "CREATE MATERIALIZED VIEW v AS SELECT id, v FROM t"
+	}
+	c.produce(`{"id":1}|{"op":"c","after":{"id":1,"v":7}}`)
+	job := sqljob.Serve(t, script(""), dir)
+	job.AwaitRow("v/1", `{"id":1,"v":7}`)
+	job.Stop()
+
+	c.produce(`{"id":2}|{"op":"c","after":{"id":2}}`)
+	sqljob.Serve(t, script(""), dir).Fails("lenient_columns = 'v'")
+	job = sqljob.Serve(t, script(", lenient_columns = 'v'"), dir)
+	job.AwaitRow("v/2", `{"id":2,"v":null}`)
+	job.AwaitRow("v/1", `{"id":1,"v":7}`)
+}
+
+func TestDeclaredTypesAndOptionalFieldsAreQuiet(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.produce(`{"id":1}|{"op":"c","after":{"id":1,"v":0.126,"doc":"{\"a\": 1}"}}`)
+	table := c.table("t", "id int PRIMARY KEY, v numeric(6,2), doc jsonb", ", format = 'debezium', to_end = true")
+	sqljob.Equal(t, sqljob.Run(t, table+"SELECT v, doc->>'a' AS a FROM t"), "v,a\n0.13,1\n")
+
+	c = newCluster(t)
+	c.produce(`{"name": "a"}`, `{"name": "b", "note": "x"}`)
+	sqljob.Equal(t, sqljob.Run(t, c.table("t", "note text", ", to_end = true")+"SELECT count(note) FROM t"), "count\n1\n")
 }

@@ -65,7 +65,6 @@ func TestDebeziumTypesWithoutASchema(t *testing.T) {
 	sqljob.Start(t, query("at timestamp", ", time_unit = 'ta milliseconds'")).Fails("names column ta")
 	sqljob.Start(t, query("tax numeric(4,4)", "")).Fails("column tax", "decimal_handling = 'precise'")
 	sqljob.Start(t, query("tax numeric", ", decimal_handling = 'precise'")).Fails("does not give the scale", "numeric(precision, scale)")
-	sqljob.Contains(t, sqljob.Run(t, query("digits numeric", "")), "read as digits", "1,1234\n")
 	sqljob.Equal(t, sqljob.Run(t, query("digits numeric", ", decimal_handling = 'string'")), "id,digits\n1,1234\n")
 
 	sqljob.Start(t, query("seen time", "")).Fails("column seen", "time_unit")

@@ -285,7 +285,9 @@ func checkEvolutions(t *testing.T, format string, library formatLibrary, promoti
 			sqljob.Must(t, c.client.ProduceSync(t.Context(), records...).FirstErr())
 
 			columns := "n bigint METADATA FROM 'offset', " + evolvingColumns(versions[reader])
-			got := rowsOf(t, c.table("t", columns, r.options(format)+", to_end = true")+"SELECT * FROM t ORDER BY n")
+			names := lists.Map(versions[reader], evolvingField.name)
+			lenient := ", lenient_columns = '" + strings.Join(names, ",") + "'" // later versions remove fields
+			got := rowsOf(t, c.table("t", columns, r.options(format)+lenient+", to_end = true")+"SELECT * FROM t ORDER BY n")
 			sqljob.Equal(t, got, rowsOf(t, c.table("o", columns, ", to_end = true")+"SELECT * FROM o ORDER BY n"))
 			sqljob.Equal(t, fmt.Sprint(strings.Count(got, "\n")), fmt.Sprint(1+len(records)/2))
 		})

@@ -42,7 +42,8 @@ func TestALaterVersionDoesNotChangeADefault(t *testing.T) {
 	status.Store(http.StatusServiceUnavailable)
 	sqljob.Start(t, script).AwaitOutput("the versions of schema 1: schema registry request failed")
 	status.Store(http.StatusForbidden)
-	sqljob.Contains(t, sqljob.Run(t, script), "does not list the versions", "column=quantity")
+	sqljob.Start(t, script).Fails("column quantity", "does not list the versions")
+	sqljob.Equal(t, sqljob.Run(t, strings.Replace(script, "* quantity", "", 1)), "sum\n110\n")
 }
 
 func TestASchemaErrorIsNotSkipped(t *testing.T) {
@@ -70,7 +71,7 @@ func TestASchemaErrorIsNotSkipped(t *testing.T) {
 				table := "SET on_error = 'skip';" + c.table("t", key+"cents int, x "+test.column, r.options("avro")+skipsToEnd)
 				sqljob.Start(t, table+"SELECT x FROM t").Fails("schema 2 does not match the table", "column x")
 				sqljob.Start(t, table+"SELECT cents::text FROM t UNION ALL SELECT x::text FROM t").Fails("column x")
-				sqljob.Contains(t, sqljob.Run(t, table+"SELECT cents FROM t"), "column=x", "cents\n7\n")
+				sqljob.Equal(t, sqljob.Run(t, table+"SELECT cents FROM t"), "cents\n7\n")
 			}
 
 			if test.wider == "" {
@@ -89,7 +90,7 @@ func TestTheEventTimeIsAlwaysUsed(t *testing.T) {
 	r.avro("in-value", avroRecord("Sale", centsField+`, {"name": "at", "type": "string"}`))
 	c.send(nil, r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 1}))
 	table := c.table("t", "cents int, at timestamp, WATERMARK FOR at AS at", r.options("avro")+skipsToEnd)
-	sqljob.Start(t, table+"SELECT cents FROM t").Fails("the field of column at was removed")
+	sqljob.Start(t, table+"SELECT cents FROM t").Fails("column at: its field was removed")
 }
 
 func TestARunningJobSurvivesTheRemovalOfAnUnusedField(t *testing.T) {
@@ -102,7 +103,7 @@ func TestARunningJobSurvivesTheRemovalOfAnUnusedField(t *testing.T) {
 	c.send([]byte("2"), r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 2}))
 	job.AwaitRow("v/0", `{"k":0,"n":3}`)
 	c.send([]byte("3"), r.avro("in-value", avroRecord("Sale", quantityField))(fields{}))
-	job.Fails("the field of column cents was removed")
+	job.Fails("column cents: its field was removed")
 }
 
 func TestDebeziumRowsAndKeysAreResolved(t *testing.T) {
@@ -134,11 +135,13 @@ func TestProtobufNamesChange(t *testing.T) {
 	}
 	c.send(nil, []byte(file("NEW", `field {name: "price" number: 1 type: TYPE_INT32}`)+"\x08\x01"))
 	c.send(nil, []byte(file("OPEN", `field {name: "old" number: 1 type: TYPE_INT32} field {name: "price" number: 2 type: TYPE_INT32}`)+"\x08\x02\x10\x03"))
-	query := func(columns string) string {
-		return sqljob.Run(t, c.table("t", columns, r.options("protobuf")+skipsToEnd)+"SELECT * FROM t ORDER BY 1")
+	script := func(columns, options string) string {
+		return c.table("t", columns, r.options("protobuf")+skipsToEnd+options) + "SELECT * FROM t ORDER BY 1"
 	}
-	sqljob.Contains(t, query("price int, state text"), "mixes two fields", "such as old", "an enum value has different names")
-	sqljob.Equal(t, query("old int, price int, state int"), "old,price,state\n1,0,0\n2,3,0\n")
+	sqljob.Start(t, script("price int", "")).Fails("mixes two fields", "such as old", "lenient_columns = 'price'")
+	sqljob.Start(t, script("state text", "")).Fails(`named "NEW" or "OPEN"`, "declare the column as int")
+	sqljob.Equal(t, sqljob.Run(t, script("old int, price int, state int", "")), "old,price,state\n1,0,0\n2,3,0\n")
+	sqljob.Equal(t, sqljob.Run(t, script("price int, state text", ", lenient_columns = 'price, state'")), "price,state\n1,NEW\n3,OPEN\n")
 }
 
 func TestASourceReadsOnlyItsMessage(t *testing.T) {
@@ -191,23 +194,52 @@ func TestACopiedUnionKeepsItsBranch(t *testing.T) {
 	}
 }
 
-func TestChangedValuesAreLogged(t *testing.T) {
+func TestAColumnThatASchemaLacksStopsTheJob(t *testing.T) {
 	t.Parallel()
 	c, r := newCluster(t), newRegistry(t)
-	r.avro("out-value", avroRecord("R", `{"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}`))
-	insert := c.table("o", "at timestamptz", r.options("avro")) + "INSERT INTO o VALUES "
-	sqljob.Contains(t, sqljob.Run(t, insert+"('2026-01-01 00:00:00.0011')"), "rounded down", "column=at")
-	sqljob.Lacks(t, sqljob.Run(t, insert+"(date_trunc('milliseconds', timestamptz '2026-01-01 00:00:00.0011'))"), "rounded down")
+	r.avro("in-value", avroRecord("Sale", centsField+`, {"name": "note", "type": ["null", "string"], "default": null}`))
+	c.send(nil, r.avro("in-value", avroRecord("Sale", centsField))(fields{"cents": 1}))
+	r.avro("in-value", avroRecord("Sale", centsField+`, {"name": "added", "type": "string"}`))
+	script := func(column, options string) string {
+		return c.table("t", "cents int, "+column+" text", r.options("avro")+skipsToEnd+options) + "SELECT * FROM t"
+	}
+	for column, cause := range map[string]string{"note": "its field was removed", "unknown": "no version of the schema"} {
+		option := "lenient_columns = '" + column + "'"
+		sqljob.Start(t, script(column, "")).Fails(cause, option)
+		sqljob.Equal(t, sqljob.Run(t, script(column, ", "+option)), "cents,"+column+"\n1,\n")
+	}
+	sqljob.Equal(t, sqljob.Run(t, script("added", "")), "cents,added\n1,\n")
+}
+
+func TestALossyValueOfDebeziumAvroStopsTheJob(t *testing.T) {
+	t.Parallel()
+	c, r := newCluster(t), newRegistry(t)
+	row := avroRecord("Value", `{"name": "id", "type": "int"}, {"name": "term", "type": {"type": "long", "connect.name": "io.debezium.time.MicroDuration"}}`)
+	event := r.avro("in-value", avroRecord("Envelope", `{"name": "after", "type": `+row+`}, {"name": "op", "type": "string"}`))
+	c.send([]byte("1"), event(fields{"op": "c", "after": fields{"id": 1, "term": int64(2629800000000)}}))
+	table := func(options string) string {
+		return c.table("t", "id int PRIMARY KEY, term interval", r.options("debezium-avro")+skipsToEnd+options)
+	}
+	sqljob.Start(t, table("")+"SELECT * FROM t").Fails("interval.handling.mode", "lenient_columns = 'term'")
+	sqljob.Equal(t, sqljob.Run(t, table("")+"SELECT id FROM t"), "id\n1\n")
+	sqljob.Equal(t, sqljob.Run(t, table(", lenient_columns = 'term'")+"SELECT term FROM t"), "term\n730:30:00\n")
+}
+
+func TestNullIsNotWrittenAsZero(t *testing.T) {
+	t.Parallel()
+	c, r := newCluster(t), newRegistry(t)
 	r.protobuf("out-value", `syntax: "proto3" message_type {name: "R" field {name: "n" number: 1 type: TYPE_INT32}}`)
-	sqljob.Contains(t, sqljob.Run(t, c.table("o", "n int", r.options("protobuf"))+"INSERT INTO o VALUES (NULL)"), "NULL is written", "column=n")
+	table := func(options string) string {
+		return c.table("o", "n int", r.options("protobuf")+", to_end = true"+options)
+	}
+	sqljob.Start(t, table("")+"INSERT INTO o VALUES (NULL)").Fails("NULL is written to field n", "lenient_columns = 'n'")
+	sqljob.Run(t, table(", lenient_columns = 'n'")+"INSERT INTO o VALUES (NULL)")
+	sqljob.Equal(t, sqljob.Run(t, table("")+"SELECT n FROM o"), "n\n0\n")
+}
 
-	c.produce(`{"op": "c", "after": {"id": 1, "term": 2629800000000, "doc": "{}"}}`,
-		`{"schema": {"fields": [{"field": "after", "fields": [{"field": "doc", "type": "string", "name": "io.debezium.data.Json"}]}]},
-		"payload": {"op": "c", "after": {"id": 2, "doc": "null"}}}`)
-	table := c.table("t", "id int PRIMARY KEY, term interval, doc jsonb", ", format = 'debezium', to_end = true")
-	sqljob.Contains(t, sqljob.Run(t, table+"SELECT * FROM t"), "interval.handling.mode", "is not parsed", "holds null")
-
-	c = newCluster(t)
+func TestAmbiguousKeylessEventsAreLogged(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
 	c.produce(seatEvents("", "1:>a", "2:>a", "2:a>", "3:x>y")...)
 	sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "an older row returns", "without a stored holder", "a1 y3")
 }

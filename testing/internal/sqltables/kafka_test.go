@@ -80,7 +80,9 @@ func TestKeysMatchColumnsIgnoringCase(t *testing.T) {
 	table := "SET timezone = 'Europe/Berlin';" + c.table("t", "user_id int, at timestamptz, amount numeric", ", to_end = true")
 	sqljob.Equal(t, sqljob.Run(t, table+"SELECT * FROM t ORDER BY 1"), "user_id,at,amount\n1,2026-01-01 09:00:00+01,1.50\n2,2026-01-01 10:00:00+01,\n")
 	misspelled := strings.Replace(table, "amount", "amuont", 1)
-	sqljob.Contains(t, sqljob.Run(t, misspelled+"SELECT * FROM t"), "lacks a column", "amuont", "did you mean amount?")
+	sqljob.Start(t, misspelled+"SELECT * FROM t").Fails("column amuont", "has the key amount", "lenient_columns = 'amuont'")
+	accepted := strings.Replace(misspelled, "to_end", "lenient_columns = 'amuont', to_end", 1)
+	sqljob.Equal(t, sqljob.Run(t, accepted+"SELECT count(amuont) FROM t"), "count\n0\n")
 }
 
 func TestBadRecordsFailOrAreSkipped(t *testing.T) {

@@ -166,7 +166,7 @@ func TestAvroSchemasEvolveAcrossARestart(t *testing.T) {
 	t.Setenv("REGISTRY_PASSWORD", secret)
 	c, dir := newCluster(t), t.TempDir()
 	r := newRegistry(t, srfake.WithAuth("Basic "+base64.StdEncoding.EncodeToString([]byte("job:"+secret))))
-	script := c.table("t", "id bigint PRIMARY KEY, cents bigint, note text", r.options("avro")+", registry_user = 'job', registry_password = env('REGISTRY_PASSWORD')") +
+	script := c.table("t", "id bigint PRIMARY KEY, cents bigint, note text", r.options("avro")+", lenient_columns = 'note', registry_user = 'job', registry_password = env('REGISTRY_PASSWORD')") +
 		"CREATE MATERIALIZED VIEW v AS SELECT id / 100 AS k, sum(cents) AS cents, max(note) AS note FROM t GROUP BY 1"
 
 	key := r.avro("in-key", avroRecord("Key", `{"name": "id", "type": "int"}`))

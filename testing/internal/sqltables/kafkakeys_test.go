@@ -144,13 +144,25 @@ func TestATombstoneWithAWiderKey(t *testing.T) {
 	c, dir := newCluster(t), t.TempDir()
 	table := func(options string) string { return c.table("t", "seat text PRIMARY KEY, id int", options) }
 	c.produce(`{"seat":"z","n":9}|{"id":9}`, `{"seat":"y","n":8}|{"id":8}`)
-	job := sqljob.Serve(t, table("")+seatsView, dir)
+	job := sqljob.Serve(t, table(", unique_record_keys = true")+seatsView, dir)
 	awaitSeats(job, "y8 z9")
 	job.Stop()
 
 	c.produce(`{"seat":"a","n":1}|{"id":1}`, `{"seat":"a","n":2}|{"id":2}`, `{"n":1,"seat":"a"}|`, `{"seat":"a","n":7}|`,
 		`{"seat":"b","n":3}|{"id":3}`, `{"seat":"b","n":4}|{"id":4}`, `{"seat":"b","n":4}|{"id":5}`, `{"seat":"b","n":4}|`, `{"seat":"y","n":8}|`)
-	sqljob.Contains(t, sqljob.Run(t, table(", to_end = true")+allSeats), "may delete the row of another record key", "unique_record_keys = false")
+	sqljob.Serve(t, table("")+seatsView, dir).Fails("more columns than the PRIMARY KEY", "unique_record_keys = true")
 	sqljob.Equal(t, sqljob.Run(t, table(", to_end = true, unique_record_keys = false")+allSeats), "seats\na2 b3 z9\n")
 	awaitSeats(sqljob.Serve(t, table(", unique_record_keys = false")+seatsView, dir), "a2 b3 z9")
+}
+
+func TestATombstoneDoesNotDeleteTheRowOfAnotherShop(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.produce(`{"shop":"a","id":1}|{"shop":"a"}`, `{"shop":"b","id":1}|{"shop":"b"}`, `{"shop":"a","id":1}|`)
+	script := func(key, options string) string {
+		return c.table("t", "shop text, id int, PRIMARY KEY ("+key+")", skipsToEnd+options) + "SELECT * FROM t"
+	}
+	sqljob.Start(t, script("id", "")).Fails("offset 0", "add those columns to the PRIMARY KEY", "unique_record_keys = false")
+	sqljob.Equal(t, sqljob.Run(t, script("shop, id", "")), "shop,id\nb,1\n")
+	sqljob.Equal(t, sqljob.Run(t, script("id", ", unique_record_keys = false")), "shop,id\nb,1\n")
 }

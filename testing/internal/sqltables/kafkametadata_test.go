@@ -18,7 +18,6 @@ func TestMetadataIsRead(t *testing.T) {
 	c.sendRecord(&kgo.Record{Value: []byte(`{"metadata": 2}`), Timestamp: time.UnixMilli(61_000)})
 	table := c.table("t", `metadata int, topic text METADATA, p int METADATA FROM 'partition' VIRTUAL, o bigint METADATA FROM 'offset',
 		k text METADATA FROM 'key', headers jsonb METADATA, at timestamptz METADATA FROM 'timestamp', WATERMARK FOR at AS at`, ", to_end = true")
-	sqljob.Contains(t, sqljob.Run(t, table+"SELECT headers FROM t"), "several headers with one name", "a binary header")
 	sqljob.Equal(t, rowsOf(t, table+"SELECT metadata, topic, p, o, k, headers->>'a' AS a, headers->>'b' AS b, headers->>'c' AS c, at FROM t ORDER BY o"),
 		"metadata,topic,p,o,k,a,b,c,at\n1,in,0,0,k,2,,\\xff,1970-01-01 00:00:01.5+00\n2,in,0,1,,,,,1970-01-01 00:01:01+00\n")
 	sqljob.Equal(t, rowsOf(t, table+"SELECT window_start, count(*) FROM TUMBLE(t, at, INTERVAL '1' MINUTE) GROUP BY 1 ORDER BY 1"),
@@ -50,6 +49,31 @@ func TestABinaryKeyIsCopied(t *testing.T) {
 	const columns = "k bytea METADATA FROM 'key', n int"
 	sqljob.Run(t, c.table("t", columns, ", to_end = true")+c.table("o", columns, "")+"INSERT INTO o SELECT * FROM t")
 	sqljob.Equal(t, string(c.firstOutput().Key), `\x41`)
+}
+
+func TestBinaryDataInTextIsCopied(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.sendRecord(&kgo.Record{Key: []byte{0, 1}, Value: []byte(`{"n": 1}`), Headers: []kgo.RecordHeader{{Key: "a", Value: []byte{0xff}}, {Key: "b", Value: []byte(`\x41`)}}})
+	const columns = "k text METADATA FROM 'key', headers jsonb METADATA, n int"
+	sqljob.Lacks(t, sqljob.Run(t, c.table("t", columns, ", to_end = true")+c.table("o", columns, "")+"INSERT INTO o SELECT * FROM t"), "WARN")
+	r := c.firstOutput()
+	sqljob.Equal(t, fmt.Sprintf("%s %s", r.Key, r.Headers), "\x00\x01 [{a \xff} {b \\x41}]")
+}
+
+func TestABackfillSurvivesTheRetention(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.produce(`{"at": "2020-01-01 00:00:01"}`)
+	began := time.Now().Truncate(time.Millisecond)
+	backfill := c.table("t", "at timestamptz, WATERMARK FOR at AS at", ", to_end = true") + c.table("o", "at timestamptz", "") + "INSERT INTO o SELECT * FROM t"
+	sqljob.Lacks(t, sqljob.Run(t, backfill), "WARN")
+	if r := c.firstOutput(); r.Timestamp.Before(began) {
+		t.Errorf("the timestamp is %v", r.Timestamp)
+	}
+
+	downstream := c.table("o", "at timestamptz, sent timestamptz METADATA FROM 'timestamp', headers jsonb METADATA", ", to_end = true")
+	sqljob.Equal(t, sqljob.Run(t, downstream+"SELECT sent, headers FROM o"), "sent,headers\n2020-01-01 00:00:01+00,{}\n")
 }
 
 func TestInvalidMetadata(t *testing.T) {

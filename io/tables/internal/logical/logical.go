@@ -59,12 +59,12 @@ func LosesMonths(name string, n int64) bool {
 	return name == MicroDuration && (n >= month || n <= -month)
 }
 
-// The warnings for values of Debezium that a column does not keep.
+// The texts of the errors for values of Debezium that a column does not keep.
 const (
-	MonthsWarning   = "an interval arrives as microseconds, so each of its months has become 30.4375 days"
+	MonthsProblem   = "the interval arrives as microseconds, so any month in it has become 30.4375 days"
 	MonthsRemedy    = "set Debezium's interval.handling.mode=string"
-	JSONNullWarning = "a JSON column of the source holds null, which is read as NULL"
-	JSONNullRemedy  = "do not rely on IS NULL to tell them apart"
+	JSONNullProblem = "the source holds the JSON document null, which would be read as NULL"
+	JSONNullRemedy  = "store NULL in the source"
 )
 
 // Append appends n units as a JSON string. Nanoseconds are rounded down to microseconds.
@@ -109,15 +109,6 @@ func (t Time) Parse(text string) (int64, error) {
 		return 0, fmt.Errorf("%s is out of range for nanoseconds", text)
 	}
 	return nanos, nil
-}
-
-// Rounds reports whether [Time.Parse] drops digits of a text.
-func (t Time) Rounds(text string) bool {
-	if t.Unit != time.Millisecond {
-		return false
-	}
-	micros, err := t.parseMicros(text)
-	return err == nil && micros%1000 != 0
 }
 
 func (t Time) parseMicros(text string) (int64, error) {

@@ -23,8 +23,8 @@ func (r resolver) value(path string, c Column, writer *Shape, versions history) 
 	if convert == nil {
 		convert = promotion(c.Type, writer, versions)
 	}
-	if c.IsUsed {
-		r.warnOfChanges(path, c.Type, writer, versions)
+	if err := checkSymbols(path, c, writer, versions); err != nil {
+		return failing(err)
 	}
 
 	// If the type has never changed, and some of its values fit, then a value that does not is a fault of its row.
@@ -41,7 +41,7 @@ func (r resolver) value(path string, c Column, writer *Shape, versions history) 
 func (r resolver) nested(path string, c Column, writer *Shape, versions history) conversion {
 	var parts []Column
 	for _, f := range c.Type.Fields {
-		parts = append(parts, Column{Field: f, IsUsed: c.IsUsed})
+		parts = append(parts, Column{Field: f, IsUsed: c.IsUsed, IsLenient: c.IsLenient})
 	}
 	switch k := c.Type.Kind; {
 	case k == value.Struct && writer.Kind == Record:
@@ -180,7 +180,6 @@ func (r resolver) checked(path string, c Column, writer *Shape, convert conversi
 		case c.IsUsed:
 			return nil, fmt.Errorf("column %s is declared as %v, but its field is %s: %v; declare the column with a type that holds the field", path, c.Type, writer.Name, err)
 		}
-		r.warn(path, "an unused column cannot hold the type of its field, and is NULL", "change the type of the column before a query uses it")
 		return append(b[:start], "null"...), nil
 	}
 }
@@ -199,21 +198,17 @@ func checkValue(t value.Type, member string, isExact bool) (err error) {
 	return err
 }
 
-// warnOfChanges logs the differences that change values, but may be intended.
-func (r resolver) warnOfChanges(path string, t value.Type, writer *Shape, versions history) {
-	roundsDecimal := hasScale(t) && writer.Scale > t.Scale && !hadScale(t, versions)
-	if roundsDecimal || t.Kind == value.Real && writer.Kind == Double {
-		r.warn(path, "a column has fewer digits than its field, so values are rounded", "declare a type that holds "+writer.Name)
-	}
-	if !isText(t) {
-		return
+// checkSymbols returns an error if a text column would have two names for one enum value.
+func checkSymbols(path string, c Column, writer *Shape, versions history) error {
+	if !c.isStrict() || !isText(c.Type) {
+		return nil
 	}
 	for _, v := range versions {
 		for number, symbol := range writer.Symbols {
 			if other, ok := v.Symbols[number]; ok && other != symbol {
-				r.warn(path, "an enum value has different names in the versions of the schema, and each record has that of its own",
-					"compare with both "+symbol+" and "+other+", or declare the column as int")
+				return mismatch(path, "an enum value is named "+symbol+" or "+other+", depending on the version of the schema", "declare the column as int")
 			}
 		}
 	}
+	return nil
 }

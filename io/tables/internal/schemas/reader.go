@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
 )
@@ -20,7 +19,12 @@ type Column struct {
 	IsKey   bool
 	// IsOptional is set if the record's key supplies the column, so that a value may lack it.
 	IsOptional bool
+	// IsLenient is set if the table accepts a missing or renamed field for the column.
+	IsLenient bool
 }
+
+// isStrict reports whether a missing or renamed field is an error.
+func (c Column) isStrict() bool { return c.IsUsed && !c.IsLenient }
 
 // A Reader has the columns against which records are resolved. It is safe for concurrent use.
 type Reader struct {
@@ -74,11 +78,14 @@ func (r *Registry) conversionOf(ctx context.Context, id uint32, writer *Shape, r
 		return c.(conversion), nil
 	}
 
+	// Without the history, a schema that has all columns can still be read.
+	var res resolver
 	versions, err := r.historyOf(ctx, id, reader.Subjects)
-	if err != nil {
-		return nil, err
+	if schemaregistry.IsRefusal(err) {
+		res.refusal = err
+	} else if err != nil {
+		return nil, fmt.Errorf("the versions of schema %d: %w", id, schemaregistry.WithRemedy(err))
 	}
-	res := resolver{warn: r.warner(ctx)}
 	var c conversion
 	if reader.IsEnvelope {
 		c = res.envelope(reader.Columns(), writer, versions)
@@ -92,18 +99,15 @@ func (r *Registry) conversionOf(ctx context.Context, id uint32, writer *Shape, r
 // historyOf returns the shapes in the other versions of a schema. The caller holds the lock.
 func (r *Registry) historyOf(ctx context.Context, id uint32, subjects []string) (h history, _ error) {
 	versions, err := r.client.OtherVersions(r.request(ctx), int(id), subjects)
-	if schemaregistry.IsRefusal(err) {
-		r.warnings.Warn(ctx, warncode.InputMisread, "", "the registry does not list the versions of a schema, so defaults and renamed fields are unknown",
-			fmt.Sprintf("let the job read the subject of schema %d; the registry answered: %v", id, err))
-	} else if err != nil {
-		return nil, fmt.Errorf("the versions of schema %d: %w", id, schemaregistry.WithRemedy(err))
+	if err != nil {
+		return nil, err
 	}
 
 	for _, v := range versions {
 		shapes, ok := r.shapes[v.ID]
 		if !ok {
 			// A version that cannot be used is an error only for the records that have it.
-			if codec, err := r.compile(ctx, v.Schemas); err == nil {
+			if codec, err := r.compile(v.Schemas); err == nil {
 				shapes = codec.Shapes()
 			}
 			r.shapes[v.ID] = shapes

@@ -3,10 +3,12 @@ package schemas
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/tables/internal/logical"
+	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
 // This file finds the field or default for each column.
@@ -28,7 +30,26 @@ func (c conversion) apply(b []byte, member string) ([]byte, error) {
 
 // A resolver builds conversions. A mismatch becomes a conversion that fails, because the data may never have that part of
 // the schema. The path of a struct ends with a dot.
-type resolver struct{ warn Warn }
+type resolver struct {
+	// refusal is the registry's answer if it does not list the versions of the schema.
+	refusal error
+	// isInBranch is set within one of several records of a union, whose columns may belong to the other records.
+	isInBranch bool
+}
+
+// mismatch returns the error for a path. The option lenient_columns names only whole columns.
+func mismatch(path, problem, remedy string) error {
+	column, field, isNested := strings.Cut(path, ".")
+	if isNested {
+		problem = "field " + field + ": " + problem
+	}
+	return service.Mismatch(column, problem, remedy)
+}
+
+// failing returns a conversion that fails for every value except null.
+func failing(err error) conversion {
+	return func([]byte, string) ([]byte, error) { return nil, err }
+}
 
 // envelope resolves the rows of a Debezium event, and omits its other members.
 func (r resolver) envelope(columns []Column, writer *Shape, versions history) conversion {
@@ -52,12 +73,14 @@ func (r resolver) envelope(columns []Column, writer *Shape, versions history) co
 
 // branches resolves a value that is one of several records.
 func (r resolver) branches(path string, columns []Column, writer *Shape, versions history) conversion {
+	alternatives := slices.DeleteFunc(slices.Clone(writer.alternatives()), func(s *Shape) bool { return s.Kind != Record })
+	if len(alternatives) > 1 {
+		r.isInBranch = true
+	}
+
 	var records []*Shape
 	var conversions []conversion
-	for _, s := range writer.alternatives() {
-		if s.Kind != Record {
-			continue
-		}
+	for _, s := range alternatives {
 		if c := r.record(path, columns, s, versions.ofRecord(s, true)); c != nil {
 			records = append(records, s)
 			conversions = append(conversions, c)
@@ -135,7 +158,7 @@ func (r resolver) record(path string, columns []Column, writer *Shape, versions 
 			err = r.fill(p, path, c, m, isKnown)
 		}
 		if err != nil {
-			return func([]byte, string) ([]byte, error) { return nil, err }
+			return failing(err)
 		}
 	}
 	return p.conversion()
@@ -150,13 +173,13 @@ func (r resolver) checkName(path string, c Column, f *Field, m match) error {
 	if f.Name != c.Name && isSimilar(f) && m.writer.find(func(o *Field) bool { return o != f && isSimilar(o) }) != nil {
 		return fmt.Errorf("several fields match column %s; declare it with the exact name, such as \"%s\"", path+c.Name, f.Name)
 	}
-	if f.Tag == 0 || m.reader.Shape != m.writer {
+	if c.IsLenient || f.Tag == 0 || m.reader.Shape != m.writer {
 		return nil
 	}
 	for _, v := range m.versions {
 		renamed := v.find(func(o *Field) bool { return o.Tag == f.Tag })
 		if renamed != nil && renamed.Name != f.Name && v.named(f.Name) != nil {
-			r.warn(path+c.Name, "the name of a field has different numbers in the versions of the schema, so the column mixes two fields",
+			return mismatch(path+c.Name, "the name of a field has different numbers in the versions of the schema, so the column mixes two fields",
 				"also declare a column that only the intended version has, such as "+renamed.Name)
 		}
 	}
@@ -174,8 +197,8 @@ func (r resolver) fill(p *projection, path string, c Column, m match, isKnown bo
 		if f.Default == "null" && c.NotNull {
 			break
 		}
-		if v.isEarlier && c.IsUsed {
-			r.warn(path, "a newer schema lacks the field of a column, which therefore has its default", "if the field was replaced, declare the new one")
+		if v.isEarlier && c.isStrict() {
+			return mismatch(path, "its field was removed, so it would have the default "+f.Default, "declare the field that replaces it")
 		}
 		member, err := r.value(path, c, f.Shape, m.versions.ofField(v.Shape, f)).apply(nil, f.Default)
 		p.set(c.Name, member)
@@ -187,10 +210,16 @@ func (r resolver) fill(p *projection, path string, c Column, m match, isKnown bo
 	switch {
 	case c.IsUsed && c.NotNull && isKnown:
 		return fmt.Errorf("it has no value for column %s, which must not be NULL; %s", path, remedy)
-	case c.IsUsed && m.reader.isEarlier:
-		return fmt.Errorf("the field of column %s was removed, and had no default; %s", path, remedy)
+	case !c.isStrict():
+		return nil
+	case slices.ContainsFunc(m.versions, func(v version) bool { return v.isEarlier && v.fieldFor(c.Name) != nil }):
+		return mismatch(path, "its field was removed, and had no default, so it would be NULL", remedy)
+	case r.refusal != nil:
+		return mismatch(path, fmt.Sprintf("the schema has no such field, and the registry does not list the versions that may give its default or other name (%v)", r.refusal),
+			"let the job read the schema's subject")
+	case !isKnown && !r.isInBranch:
+		return mismatch(path, "no version of the schema has such a field, so it would be NULL", "correct the name, register the field first")
 	}
-	r.warn(path, "a schema has no field or default for a column, which is therefore NULL", remedy)
 	return nil
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/io/tables/internal/logical"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -38,13 +37,13 @@ type Options struct {
 	// Debezium is set for change events.
 	Debezium bool
 	// Message is the Protobuf message to read and write. By default, any message is read, and the first one is written.
-	Message string
-	// Warn is set by the [Registry].
-	Warn Warn
+	Message  string
+	Mismatch Mismatch
 }
 
-// A Warn function logs a message once for each column. The column may be "".
-type Warn func(column, message, remedy string)
+// A Mismatch function returns the error for a value that changes when it is read or written, or nil if the table accepts
+// the change. The field is one of the row itself, and not a nested one.
+type Mismatch func(field string, isWritten bool, problem, remedy string) error
 
 // ErrOtherMessage marks valid data whose message is not that of [Options].
 var ErrOtherMessage = errors.New("the record has another message")
@@ -90,9 +89,8 @@ func HasID(data []byte) bool { return len(data) >= headerBytes && data[0] == 0 }
 
 // A Registry caches the codecs of one format. It sends no request before its first use, and is safe for concurrent use.
 type Registry struct {
-	format   Format
-	options  Options
-	warnings *service.Warnings
+	format  Format
+	options Options
 
 	mu     sync.Mutex // serializes requests
 	client schemaregistry.Client
@@ -109,23 +107,14 @@ type compiled struct {
 }
 
 // NewRegistry returns the registry of a format.
-func NewRegistry(api *sr.Client, f Format, opts Options, warnings *service.Warnings) *Registry {
+func NewRegistry(api *sr.Client, f Format, opts Options) *Registry {
 	client := schemaregistry.Client{API: api, Type: f.Type, Imports: f.Type == sr.TypeProtobuf}
-	return &Registry{format: f, options: opts, warnings: warnings, client: client, shapes: map[int][]*Shape{}}
+	return &Registry{format: f, options: opts, client: client, shapes: map[int][]*Shape{}}
 }
 
-func (r *Registry) compile(ctx context.Context, schemas []schemaregistry.Schema) (_ Codec, err error) {
+func (r *Registry) compile(schemas []schemaregistry.Schema) (_ Codec, err error) {
 	defer value.Catch(&err)
-	opts := r.options
-	opts.Warn = r.warner(ctx)
-	return r.format.Compile(schemas, opts)
-}
-
-// warner returns a function that uses only the logger of the context, and may outlive it.
-func (r *Registry) warner(ctx context.Context) Warn {
-	return func(column, message, remedy string) {
-		r.warnings.Warn(ctx, warncode.SchemaMismatch, column, message, remedy)
-	}
+	return r.format.Compile(schemas, r.options)
 }
 
 // request returns the context for requests. Protobuf schemas are requested as descriptors, which need no parser.
@@ -166,7 +155,7 @@ func (d *Decoder) JSON(ctx context.Context, data []byte) (_ []byte, err error) {
 	}
 
 	d.buffer, d.shape, err = d.last.AppendJSON(d.buffer[:0], data[headerBytes:])
-	if errors.Is(err, ErrOtherMessage) {
+	if errors.Is(err, ErrOtherMessage) || errors.As(err, new(service.DeclarationError)) {
 		return nil, err
 	} else if err != nil {
 		return nil, fmt.Errorf("the data does not match schema %d: %w", id, err)
@@ -187,7 +176,7 @@ func (r *Registry) byID(ctx context.Context, id uint32) (*compiled, error) {
 	c := &compiled{id: id}
 	var unusable error
 	mismatch, err := r.client.BindByID(r.request(ctx), int(id), func(schemas []schemaregistry.Schema) error {
-		c.Codec, unusable = r.compile(ctx, schemas)
+		c.Codec, unusable = r.compile(schemas)
 		return unusable
 	})
 	switch {
@@ -250,7 +239,7 @@ func (e *Encoder) fetch(ctx context.Context) error {
 	}
 	var codec Codec
 	id, err := bind(r.request(ctx), e.Subject, func(schemas []schemaregistry.Schema) (err error) {
-		codec, err = r.compile(ctx, schemas)
+		codec, err = r.compile(schemas)
 		return err
 	})
 	if err == nil {

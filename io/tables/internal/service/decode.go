@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/message"
 )
@@ -25,16 +25,19 @@ type Decoder struct {
 	table *script.Table
 	// exact and similar have the index of each column by its name and by its folded name.
 	exact, similar map[string]int
-	presence       []keyPresence // by column
 	// structs has the columns that contain a struct.
-	structs  []int
-	warnings Warnings
+	structs []int
+
+	// These fields are indexed by column.
+	isLenient      []bool
+	spellingChecks []atomic.Int32
 }
 
 // NewDecoder returns the decoder of a table.
 func NewDecoder(t *script.Table) *Decoder {
-	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}, presence: make([]keyPresence, len(t.Columns))}
-	d.warnings.Table = t.Name
+	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}}
+	d.isLenient = LenientColumns(t)
+	d.spellingChecks = make([]atomic.Int32, len(t.Columns))
 	for i, c := range t.Columns {
 		if c.Type.Contains(value.Struct) {
 			d.structs = append(d.structs, i)
@@ -108,7 +111,7 @@ func (d *Decoder) matchColumns(members []string, object string) ([]string, error
 }
 
 // Row converts the result of Members for the given object.
-func (d *Decoder) Row(ctx context.Context, members []string, object string) (value.Row, error) {
+func (d *Decoder) Row(members []string, object string) (value.Row, error) {
 	var scratch [256]byte
 	b := value.StartRow(scratch[:0], len(members))
 	for i, c := range d.table.Columns {
@@ -117,33 +120,20 @@ func (d *Decoder) Row(ctx context.Context, members []string, object string) (val
 		case err != nil:
 			return "", invalidColumn(c, err)
 		case members[i] == "" && d.table.NotNull[i]:
-			return "", fmt.Errorf("the message lacks column %s, which must not be NULL%s", c.Name, d.suggest(c.Name, object))
+			return "", fmt.Errorf("the message lacks column %s, which must not be NULL%s", c.Name, syntax.Suggest(c.Name, d.undeclaredKeys(object)))
 		case v.Null && d.table.NotNull[i]:
 			return "", nullColumn(c)
-		case wouldRound(c.Type, members[i]):
-			d.warnings.Warn(ctx, warncode.ValueChanged, c.Name, "a number is rounded to the scale of its column", "declare the column with a larger scale, and use round() in queries")
 		}
-		if warning := d.presence[i].observe(members[i] != ""); warning != "" {
-			warncode.ValueMissing.Report(ctx, d.table.Name, c.Name, warning).Warn(warning+d.suggest(c.Name, object),
-				"table", d.table.Name, "column", c.Name, "to do", "unless the column is optional, correct its name")
+		if err := d.checkSpelling(i, members[i] != "", object); err != nil {
+			return "", err
 		}
 		b = value.Set(b, 0, i, c.Type.Kind, value.Project(c.Type, v))
 	}
 	return value.Row(b), nil
 }
 
-func (d *Decoder) suggest(column, object string) string {
-	var others []string
-	for key := range value.Members(object) {
-		if _, ok := d.similar[columnname.Fold(key)]; !ok {
-			others = append(others, key)
-		}
-	}
-	return syntax.Suggest(column, others)
-}
-
 // Decode converts a JSON object.
-func (d *Decoder) Decode(ctx context.Context, data []byte) (value.Row, error) {
+func (d *Decoder) Decode(data []byte) (value.Row, error) {
 	object, err := Object(data)
 	if err != nil {
 		return "", err
@@ -153,15 +143,15 @@ func (d *Decoder) Decode(ctx context.Context, data []byte) (value.Row, error) {
 	if err != nil {
 		return "", err
 	}
-	return d.Row(ctx, members, object)
+	return d.Row(members, object)
 }
 
 // JSON returns the format of messages that are JSON objects.
 func JSON(t *script.Table, locate func(*message.Message) string) Format[message.Message] {
 	d := NewDecoder(t)
 	input := func(m *message.Message) string { return string(m.Data) }
-	return Format[message.Message]{Locate: locate, Input: input, Decode: func(ctx context.Context, m *message.Message, e *Element) (err error) {
-		e.Row, err = d.Decode(ctx, m.Data)
+	return Format[message.Message]{Locate: locate, Input: input, Decode: func(_ context.Context, m *message.Message, e *Element) (err error) {
+		e.Row, err = d.Decode(m.Data)
 		return err
 	}}
 }

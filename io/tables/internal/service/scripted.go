@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/model"
 )
 
@@ -21,19 +20,16 @@ func ScriptedInput(t *script.Table) scripted.Input {
 	return scripted.Input{Name: t.Name, Columns: Names(t)}
 }
 
-func scriptedRow(ctx context.Context, t *script.Table, object any) (row value.Row, err error) {
+func scriptedRow(t *script.Table, object any) (row value.Row, err error) {
 	defer value.Catch(&err)
 	plain := *t
 	plain.Metadata = nil // the object has these columns too
-
-	// The decoder would warn of each column that a test omits.
-	quiet := datawarning.Mute(ctx)
-	return NewDecoder(&plain).Decode(quiet, []byte(*object.(*string)))
+	return NewDecoder(&plain).Decode([]byte(*object.(*string)))
 }
 
 // ScriptedTexts returns a row as a database would send it.
-func ScriptedTexts(ctx context.Context, t *script.Table, object any) ([]sql.NullString, error) {
-	row, err := scriptedRow(ctx, t, object)
+func ScriptedTexts(t *script.Table, object any) ([]sql.NullString, error) {
+	row, err := scriptedRow(t, object)
 	if err != nil {
 		return nil, err
 	}
@@ -50,11 +46,11 @@ func ScriptedTexts(ctx context.Context, t *script.Table, object any) ([]sql.Null
 func scriptedElements(t *script.Table, eventTime expr.Eval) scripted.Input {
 	in := ScriptedInput(t)
 	in.IsTable = t.Key != nil
-	in.Convert = func(ctx context.Context, object any, deletes bool) (_ any, err error) {
+	in.Convert = func(_ context.Context, object any, deletes bool) (_ any, err error) {
 		defer value.Catch(&err)
 		e := &Element{Deleted: deletes, EventTime: model.NoTimestamp}
 		e.Event.IsUnique = true // in a topic of Debezium too, a row replaces the one with its key
-		if e.Row, err = scriptedRow(ctx, t, object); err == nil && eventTime != nil {
+		if e.Row, err = scriptedRow(t, object); err == nil && eventTime != nil {
 			e.EventTime = model.Timestamp(eventTime(unsafe.Pointer(e)).N)
 		}
 		return e, err

@@ -6,6 +6,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -149,6 +150,9 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 		invalid := decode(ctx, m, e)
 		if invalid == nil {
 			return true, nil
+		}
+		if errors.As(invalid, new(DeclarationError)) {
+			return false, transforms.Permanent(fmt.Errorf("table %s: %s: %w", t.Name, f.Locate(m), invalid))
 		}
 		if f.Skipped != nil {
 			f.Skipped(ctx, m, e)

@@ -1,0 +1,70 @@
+package service
+
+import (
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/columnname"
+)
+
+// JSON has no schema, so a key that a message lacks is an optional field. This file finds the exception: a column whose
+// name is a typing error.
+
+// spellingChecks is the number of messages that are searched for a column's key. It bounds the cost of a rare field.
+const spellingChecks = 100
+
+// checkSpelling returns an error if no message has had a column so far, and this one has an undeclared key with almost
+// its name.
+func (d *Decoder) checkSpelling(column int, isPresent bool, object string) error {
+	checks := &d.spellingChecks[column]
+	if checks.Load() >= spellingChecks {
+		return nil
+	}
+	if isPresent || d.isLenient[column] || !d.table.Used[column] {
+		checks.Store(spellingChecks)
+		return nil
+	}
+
+	name := d.table.Columns[column].Name
+	for _, key := range d.undeclaredKeys(object) {
+		if isTypo(columnname.Fold(name), columnname.Fold(key)) {
+			return Mismatch(name, "the message lacks the column, which would be NULL, but has the key "+syntax.Quote(key), "correct the name")
+		}
+	}
+	checks.Add(1)
+	return nil
+}
+
+func (d *Decoder) undeclaredKeys(object string) (keys []string) {
+	for key := range value.Members(object) {
+		if _, ok := d.similar[columnname.Fold(key)]; !ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// isTypo reports whether two names differ by one added letter, or by two exchanged ones. A replaced letter, a digit or a
+// short name more often means another field, as in user_id and user_ip.
+func isTypo(a, b string) bool {
+	const minLength = 4
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	if len(a) < minLength {
+		return false
+	}
+
+	for a != "" && a[0] == b[0] {
+		a = a[1:]
+		b = b[1:]
+	}
+	if b == "" || strings.ContainsAny(b[:1], "0123456789") {
+		return false
+	}
+	if len(a) < len(b) {
+		return a == b[1:]
+	}
+	return len(a) >= 2 && a[0] == b[1] && a[1] == b[0] && a[2:] == b[2:]
+}

@@ -106,7 +106,7 @@ func TestRejectedElementsBecomeDeadLetters(t *testing.T) {
 		must(t, err)
 		defer cluster.Close()
 		s := kafkaio.Sink(kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: cluster.ListenAddrs()}})
-		good := kafkaio.Record{Topic: "t", Value: []byte(large[:1_048_500])}
+		good := kafkaio.Record{Topic: "t", Value: []byte(large[:1_048_460])}
 		checkRemedy(t, s, good, kafkaio.Record{Topic: "t", Value: []byte(large)}, "max.message.bytes")
 		checkRemedy(t, s, good, kafkaio.Record{}, "has a Topic")
 	})

@@ -47,9 +47,14 @@ func (d *dialect) findBoundary(ctx context.Context, in *filesource.Input) (offse
 	start := in.Offset()
 
 	// Quotes have no meaning in the lines that are skipped before the header.
-	_, firstRow, err := d.headerOf(ctx, in.File)
-	if err != nil || start <= firstRow {
-		return firstRow, err == nil
+	h, err := d.headerOf(ctx, in.File)
+	if err != nil || start <= h.end {
+		return h.end, err == nil
+	}
+	if h.isSpaced || d.hasSpacedRows(ctx, in.File, h) {
+		trimmed := *d
+		trimmed.trimsWhitespace = true
+		d = &trimmed
 	}
 
 	states := outsideQuotes | insideQuotes

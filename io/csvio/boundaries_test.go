@@ -23,7 +23,7 @@ func readInSplits(t *testing.T, content string, opts Options[struct{}], hint int
 		t.Fatal(err)
 	}
 	opts.MinSplitBytes = 1
-	input := Records(path, opts)
+	input := Records(path, opts, nil)
 	src := filesource.New(input.Files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
 		r, err := input.Open(ctx, in)
 		return func(_ int, emit func(*string, model.Timestamp)) error {

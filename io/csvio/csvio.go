@@ -51,8 +51,11 @@
 // [Options.LineEnd]); line endings within quotes are preserved. Every record must have as many fields as the header.
 //
 // Empty lines are skipped, as are whitespace-only lines if there are several columns. By default, a line of only commas
-// is skipped too, with two exceptions: the file has no header, or all fields are pointers to text. In those cases the
-// line is read as a row if it decodes without error.
+// is skipped too, unless all fields are pointers to text: [Write] has no other form for such a row of nils.
+//
+// If the first record does not match the fields, the header is sought among the next 20. The records above it are
+// skipped as a title if they cannot be rows: each has another number of fields or is at least half empty. One may
+// fill its row if an empty line precedes the header.
 //
 // [Options] support other dialects: separators, quotes, escapes, encodings, comments, lines before the header, null
 // markers, short and long rows, decimal commas, and whitespace around fields.

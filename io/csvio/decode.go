@@ -19,11 +19,15 @@ import (
 // A decoder converts the records of one split to rows. It is bound to the fields of one reused row variable. It is
 // not generic, so it is compiled only once.
 type decoder struct {
+	ctx            context.Context
 	parser         parser
+	names          []string // of the file's columns
 	columnBindings []columnBinding
 	partitions     []partitionFieldBinding
 	row            reflect.Value
 	review         review
+	// floatColumns lists the columns whose periods may separate thousands.
+	floatColumns []int
 }
 
 // A columnBinding binds a column to a field of the row.
@@ -37,7 +41,7 @@ type columnBinding struct {
 
 // newDecoder returns a decoder that reads from in and stores each record in row.
 func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input, row reflect.Value) (*decoder, error) {
-	dec := &decoder{parser: parser{dialect: d, in: in}, row: row}
+	dec := &decoder{ctx: ctx, parser: parser{dialect: d, in: in}, row: row}
 	names, err := dec.parser.skipHeader(ctx)
 	if err == io.EOF {
 		return dec, dec.parser.skipTo(math.MaxInt64)
@@ -46,6 +50,7 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 	if err != nil {
 		return nil, err
 	}
+	dec.names = names
 	dec.parser.neededFields = []int{}
 	for i, f := range s.fields {
 		if columns[i] < 0 {
@@ -57,12 +62,15 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 		if f.codec.isNumber {
 			set = d.numberFormat.wrapSetter(set, f.codec.isInteger)
 		}
+		if f.codec.isNumber && !f.codec.isInteger && d.doubtsPeriods(len(names)) {
+			dec.floatColumns = append(dec.floatColumns, columns[i])
+		}
 		dec.columnBindings = append(dec.columnBindings, columnBinding{columns[i], names[columns[i]], f.optional, f.codec.isPointer, f.codec.keepsRawBytes, f.codec.isNumber, f.codec.isInteger, set})
 	}
 	if dec.partitions, err = s.bindPartitionFields(in.File.Path, columns, row); err != nil {
 		return nil, err
 	}
-	dec.parser.expectedFieldCount, dec.parser.skipEmptyRows = len(names), !d.keepEmptyRows && d.columns == nil && !s.hasOnlyTextPointers()
+	dec.parser.expectedFieldCount, dec.parser.skipEmptyRows = len(names), !d.keepEmptyRows && !s.hasOnlyTextPointers()
 	return dec, nil
 }
 
@@ -80,7 +88,10 @@ func (d *decoder) next() error {
 			continue // a blank line, or the DOS end-of-file marker Ctrl-Z
 		}
 		err := d.decodeRecord()
-		if err == nil && d.review.isDue(d.parser.in) {
+		if err == nil && d.floatColumns != nil {
+			err = d.checkPeriods()
+		}
+		if err == nil && d.review.isDue() {
 			d.review.examine()
 		}
 		if err == nil || d.parser.keepEmptyRows || !d.parser.hasOnlySeparators(d.parser.record) {

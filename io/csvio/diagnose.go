@@ -213,23 +213,6 @@ func (d *dialect) separatorAdvice(record []byte, width int) string {
 	return ""
 }
 
-// hasSpaceAfterCommas reports whether the header has a space after each comma, and some text field matches its column
-// name only if that space is ignored. The data cells then probably start with a space too, which would silently become
-// part of the field's value.
-func (s *schema) hasSpaceAfterCommas(names []string, columns []int) bool {
-	for _, name := range names[1:] {
-		if !strings.HasPrefix(name, " ") {
-			return false
-		}
-	}
-	for i, f := range s.fields {
-		if c := columns[i]; c >= 0 && f.codec.keepsRawBytes && strings.HasPrefix(names[c], " ") && !strings.EqualFold(names[c], f.name) {
-			return len(names) > 1
-		}
-	}
-	return false
-}
-
 // timeLayouts lists common layouts. Fractional seconds are accepted implicitly.
 var timeLayouts = []string{
 	"2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", "2006-01-02",

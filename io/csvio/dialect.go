@@ -33,6 +33,11 @@ type dialect struct {
 	allowShortRows, allowLongRows bool
 	keepEmptyRows                 bool // a line of commas is a row
 	numberFormat                  numberFormat
+	skipTotals, keepTotals        bool
+	// detectsSpacing is set if each file decides whether it is trimmed; see spacing.go.
+	detectsSpacing bool
+	// isHeader, if set, recognizes the header of the file with the given path below a title; see title.go.
+	isHeader func(names []string, path string) bool
 	timeDefaults
 	textOptions filesource.Text
 	// allowEmptyInput allows an input in which no file has a header.
@@ -52,6 +57,7 @@ func dialectOf(o Options[any], language wording.Language) (dialect, error) {
 		skipLines:  o.SkipLines, nullMarkers: o.Null, lazyQuotes: o.LazyQuotes, trimsWhitespace: o.TrimSpace,
 		allowShortRows: o.AllowShortRows, allowLongRows: o.AllowLongRows, keepEmptyRows: o.KeepEmptyRows,
 		numberFormat: numberFormat{o.Decimal, o.Thousands}, timeDefaults: timeDefaults{zone: o.Zone, yearReferenceDate: o.LastDay},
+		skipTotals: o.SkipTotals, keepTotals: o.KeepTotals, detectsSpacing: !o.TrimSpace && !o.KeepSpace && comma != ' ',
 		textOptions: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true, Language: language},
 	}
 	d.textOptions.Sniff = func(head []byte) (bool, error) { return d.inspectFileStart(head) }
@@ -71,6 +77,8 @@ func dialectOf(o Options[any], language wording.Language) (dialect, error) {
 	rejectIf(o.Escape != 0 && (!free(o.Escape) || o.Escape == rune(d.quote)),
 		"Escape is %q; it must be an ASCII character other than a letter, digit, whitespace, quote, %s (doubled quotes need no Escape)", o.Escape, language.Pick("Comma or Comment", "delimiter or comment"))
 	rejectIf(o.NoQuotes && (o.Quote != 0 || o.LazyQuotes), "%s; set only one", language.Pick("NoQuotes cannot be combined with Quote or LazyQuotes", "an empty quote cannot be combined with lazy_quotes"))
+	rejectIf(o.TrimSpace && o.KeepSpace, "TrimSpace and KeepSpace are both set; set only one")
+	rejectIf(o.SkipTotals && o.KeepTotals, "SkipTotals and KeepTotals are both set; set only one")
 	rejectIf(o.InlineComments && o.Comment == 0, "InlineComments is set and Comment is not; set Comment, too")
 	rejectIf(o.EventTime == nil && o.OutOfOrderness != 0, "OutOfOrderness is set and EventTime is not; set EventTime, too")
 	rejectIf(o.MaxColumns < 0, "MaxColumns is %d; it must be positive, or 0 for the default", o.MaxColumns)
@@ -84,7 +92,7 @@ func dialectOf(o Options[any], language wording.Language) (dialect, error) {
 }
 
 // String lists the settings that affect which rows a file yields. Package filesource adds the encoding and line ending
-// settings.
+// settings. It omits the settings for totals and KeepSpace, so that a stored job can add them and resume.
 func (d dialect) String() string {
 	text := "csv"
 	add := func(is bool, format string, args ...any) {
@@ -130,7 +138,7 @@ func (d *dialect) isSpace(c byte) bool { return (c == ' ' || c == '\t') && c != 
 // hasOnlySeparators reports whether line has only commas, like an empty spreadsheet row.
 func (d *dialect) hasOnlySeparators(line []byte) bool {
 	for _, c := range line {
-		if c != d.comma && !(d.trimsWhitespace && d.isSpace(c)) {
+		if c != d.comma && !((d.trimsWhitespace || d.detectsSpacing) && d.isSpace(c)) {
 			return false
 		}
 	}

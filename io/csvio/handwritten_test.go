@@ -116,7 +116,7 @@ func TestNamesInAnotherCaseOrWithBlanks(t *testing.T) {
 	checkRows(t, "town,heat\nUlm,12.5\n", weathers{}, "!no field of csvio_test.weather matches a column")
 	checkRows(t, "Start\u00a0Time\nnow\n", csvio.Options[struct{ StartTime string }]{}, "{now}")
 	checkRows(t, "a ,b \n1,2\n", pairs{}, "{1 2}")
-	checkRows(t, "a, b\n1, 2\n", pairs{}, "!set TrimSpace")
+	checkRows(t, "a, b\n1, 2\n", pairs{}, "{1 2}")
 	type cased struct {
 		Small string `csv:"ab,optional"`
 		Big   string `csv:"AB,optional"`
@@ -193,7 +193,7 @@ func TestEmptyRowsOfSpreadsheets(t *testing.T) {
 	checkRows(t, "a,b\n  \n1,2\n", pairs{AllowShortRows: true}, "{1 2}")
 	checkRows(t, "a,b\n,\n", pairs{KeepEmptyRows: true}, "{ }")
 	checkRows(t, ",\n1,2\n", csvio.Options[numbers]{Columns: []string{"a", "b"}}, "{1 2}")
-	checkRows(t, ",\n", pairs{Columns: []string{"a", "b"}}, "{ }")
+	checkRows(t, ",\n", pairs{Columns: []string{"a", "b"}, KeepEmptyRows: true}, "{ }")
 }
 
 func TestAnEmptyRowThatIsWrittenIsRead(t *testing.T) {
@@ -281,7 +281,6 @@ func TestMessagesNameTheCause(t *testing.T) {
 	for content, want := range map[string]string{
 		"city;temp\nUlm;12.5\n":                 "f.csv: fields are separated by ';'; set Comma to ';'",
 		"\"City\"\t\"Temp\"\n":                  `f.csv: fields are separated by '\t'; set Comma to '\t'`,
-		"Report of \"May\"\n\n,\ncity,temp\n":   "f.csv: the header is on line 4; set SkipLines to 3",
 		"sep=;\ncity;temp\n":                    `the header is on line 2, below Excel's "sep=;", and fields are separated by ';'; set SkipLines to 1 and Comma to ';'`,
 		"'city','temp'\n":                       `set Quote to '\''`,
 		"Ulm,12.5\n":                            "name its columns in Options.Columns",

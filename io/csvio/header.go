@@ -15,66 +15,106 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// readHeader returns a copy of the column names and advances p past the header and any skipped lines. p must be at the
-// start of a file. It returns io.EOF if the file or split ends first.
-func (p *parser) readHeader() ([]string, error) {
+// A header is the record that names the columns of a file.
+type header struct {
+	names []string
+	// end is the offset of the first row.
+	end int64
+	// isSpaced is set if the header has turned on trimming.
+	isSpaced bool
+}
+
+// readHeader returns the first record, and advances p past it and any skipped lines. p must be at the start of a file.
+// It returns io.EOF if the file or split ends first.
+func (p *parser) readHeader() (header, error) {
 	for skipped, before := 0, ""; skipped < p.skipLines; before = p.in.LineEnding() {
 		if err := p.skipLine(); err != nil {
-			return nil, err
+			return header{}, err
 		}
 		if before != "\r" || p.in.LineEnding() != "\r\n" || len(p.in.Raw()) > 0 { // "\r\r\n" ends one line
 			skipped++
 		}
 	}
 	if p.columns != nil {
-		return p.columns, nil
+		return header{names: p.columns, end: p.in.Offset()}, nil
 	}
-	nulls := p.nullMarkers
-	p.nullMarkers, p.skipEmptyRows = nil, !p.keepEmptyRows
-	err := p.next()
-	p.nullMarkers = nulls
-	switch {
-	case err == io.EOF:
-		return nil, err
-	case err != nil:
-		return nil, fmt.Errorf("reading header: %w", err)
+	return p.readNames()
+}
+
+// readNames reads the next record as a header.
+func (p *parser) readNames() (h header, err error) {
+	// The rules for cells do not apply to names, so a separate parser reads them.
+	names := parser{dialect: p.dialect, in: p.in, skipEmptyRows: !p.keepEmptyRows}
+	names.nullMarkers = nil
+	if p.detectsSpacing {
+		names.beforeNextRecord = func(line []byte) {
+			h.isSpaced = p.countSpacedSeparators(line) > 0
+			names.trimsWhitespace = h.isSpaced
+		}
 	}
-	names := make([]string, len(p.fields))
-	for i, field := range p.fields {
-		names[i] = string(field)
+	err = names.next()
+	if err == io.EOF {
+		return h, err
 	}
-	return names, nil
+	h.end = p.in.Offset()
+	if err != nil {
+		return h, fmt.Errorf("reading header: %w", err)
+	}
+	h.names = make([]string, len(names.fields))
+	for i, field := range names.fields {
+		h.names[i] = string(field)
+	}
+	return h, nil
 }
 
 // skipHeader returns the column names of p's file, and advances p to the first row of its split. It returns io.EOF if
 // the file has no header.
 func (p *parser) skipHeader(ctx context.Context) (names []string, err error) {
-	rows, err := int64(0), io.EOF // offset of the first row
+	var h header
+	err = io.EOF
 	if p.in.AtFileStart {
-		names, err = p.readHeader()
+		h, err = p.readHeader()
 	}
 	if err == io.EOF { // the header, if any, is in another split
-		names, rows, err = p.headerOf(ctx, p.in.File)
+		h, err = p.headerOf(ctx, p.in.File)
+	} else if p.mayBeTitle(h, err, p.in.File) {
+		if later, found := p.headerBelowTitle(ctx, p.in.File); found {
+			h, err = later, nil
+		}
 	}
-	if err == nil {
-		err = p.skipTo(rows)
+	if err != nil {
+		return nil, err
 	}
-	return names, err
+
+	p.firstRow = h.end
+	p.checksTotals = !p.keepTotals
+	p.useSpacing(ctx, h)
+	return h.names, p.skipTo(h.end)
 }
 
-// headerOf returns the header of f and the offset of the first row, or io.EOF if f has no header.
-func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []string, rows int64, err error) {
+// headerOf returns the header of f, or io.EOF if it has none.
+func (d dialect) headerOf(ctx context.Context, f filesource.File) (header, error) {
 	if d.columns != nil && d.skipLines == 0 {
-		return d.columns, 0, nil
+		return header{names: d.columns}, nil
 	}
-	in, err := filesource.OpenFirstLines(ctx, f, d.textOptions, d.maxRecordBytes)
+	p, err := d.openStart(ctx, f)
 	if err != nil {
-		return nil, 0, err
+		return header{}, err
 	}
-	defer in.Close()
-	p := parser{dialect: d, in: in}
-	names, err = p.readHeader()
-	return names, in.Offset(), err
+	defer p.in.Close()
+	h, err := p.readHeader()
+	if d.mayBeTitle(h, err, f) {
+		if later, found := d.headerBelowTitle(ctx, f); found {
+			return later, nil
+		}
+	}
+	return h, err
+}
+
+// openStart returns a parser at the start of f, apart from any split. The caller must close its input.
+func (d dialect) openStart(ctx context.Context, f filesource.File) (*parser, error) {
+	in, err := filesource.OpenFirstLines(ctx, f, d.textOptions, d.maxRecordBytes)
+	return &parser{dialect: d, in: in}, err
 }
 
 // matchColumns matches schema s against the header of file f. The names and err arguments are the results of reading
@@ -99,8 +139,6 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 		return columns, nil
 	case err != nil:
 		return nil, d.explainHeaderMismatch(ctx, s, f, fmt.Errorf("%s: %w", f.Path, err))
-	case !d.trimsWhitespace && s.hasSpaceAfterCommas(names, columns):
-		return nil, fmt.Errorf("%s: header names have surrounding whitespace (%s), and cells may too; set TrimSpace, or include the whitespace in the field tags to keep it", f.Path, quoteAll(names))
 	}
 	// With the wrong encoding, a non-ASCII column name does not match its field. If the field is optional, it would
 	// silently stay empty.
@@ -129,12 +167,12 @@ func (d dialect) checkHeaders(ctx context.Context, s *schema, files []filesource
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		names, _, err := d.headerOf(ctx, f)
+		h, err := d.headerOf(ctx, f)
 		if err == io.EOF {
 			empty++
 			continue
 		}
-		if _, err := d.matchColumns(ctx, s, f, names, err); err != nil {
+		if _, err := d.matchColumns(ctx, s, f, h.names, err); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
+
+	"github.com/millrace/millrace/io/internal/numbertext"
 )
 
 // A numberFormat holds a file's decimal and thousands separators; 0 means unset.
@@ -54,37 +55,8 @@ func (n numberFormat) exampleNumber() string {
 	return "1" + thousands + "234" + string(cmp.Or(n.decimal, '.')) + "5"
 }
 
-// isThousandsSeparator reports whether r separates thousands, accepting typographic spaces and apostrophes.
-func (n numberFormat) isThousandsSeparator(r rune) bool {
-	return n.thousands != 0 && r == n.thousands ||
-		n.thousands == ' ' && (r == '\u00a0' || r == '\u202f' || r == '\u2009') || n.thousands == '\'' && r == '’'
-}
-
-// appendNormalized appends cell with a decimal point and no thousands separators. The last digit group must have three
-// digits, and earlier groups three or, as in India, two. Other sizes are rejected because the separator probably
-// means something else.
 func (n numberFormat) appendNormalized(dst, cell []byte) (_ []byte, ok bool) {
-	if cell[0] == '-' || cell[0] == '+' {
-		dst, cell = append(dst, cell[0]), cell[1:]
-	}
-	first, digits, grouped := len(dst), 0, false
-	for len(cell) > 0 {
-		r, size := utf8.DecodeRune(cell)
-		if isDigit(cell[0]) {
-			dst, digits = append(dst, cell[0]), digits+1
-		} else if !n.isThousandsSeparator(r) {
-			break
-		} else if digits < 1 || digits > 3 || grouped && digits < 2 || dst[first] == '0' {
-			return dst, false
-		} else {
-			digits, grouped = 0, true
-		}
-		cell = cell[size:]
-	}
-	if len(cell) > 0 && rune(cell[0]) == cmp.Or(n.decimal, '.') {
-		dst, cell = append(dst, '.'), cell[1:]
-	}
-	return append(dst, cell...), (!grouped || digits == 3) && !bytes.ContainsAny(cell, ".,")
+	return numbertext.Format{Decimal: n.decimal, Thousands: n.thousands}.Append(dst, cell)
 }
 
 func allZeros(b []byte) bool { return len(bytes.TrimLeft(b, "0")) == 0 }

@@ -23,7 +23,7 @@ type Options[T any] struct {
 	// of the line, and whitespace before it is dropped.
 	InlineComments bool
 	// SkipLines is the number of lines to skip at the start of each file, before any header. Empty lines count, and
-	// quotes are ignored.
+	// quotes are ignored. If it is 0, a title above the header is skipped; see Records in the package documentation.
 	SkipLines int
 	// Null lists markers for an empty cell, such as "NULL", "NA" and `\N`. They are not recognized in quotes or in
 	// the header.
@@ -48,7 +48,11 @@ type Options[T any] struct {
 	// KeepEmptyRows reads a line of only commas as a row. By default such lines are skipped, because spreadsheets
 	// write them for unused rows; see Records in the package documentation.
 	KeepEmptyRows bool
-	// Decimal is the decimal separator: '.' or ','; 0 means '.'.
+	// SkipTotals drops a last line that has a label such as Total and a number, and KeepTotals reads it as a row. By
+	// default it is a bad row, because a sum would count the other rows twice.
+	SkipTotals, KeepTotals bool
+	// Decimal is the decimal separator: '.' or ','. 0 means '.', but a number such as 1.200 then fails the job if the
+	// file suggests that its period separates thousands.
 	Decimal rune
 	// Thousands, if not 0, is the optional separator between digit groups: a comma, period, space, apostrophe or
 	// underscore. Groups of the wrong size make the row bad.
@@ -61,7 +65,11 @@ type Options[T any] struct {
 	LineEnd charset.LineEnd
 	// TrimSpace trims spaces and tabs around unquoted fields and outside the quotes of quoted fields. It also skips
 	// whitespace-only lines. If Comma is a space or a tab, that character is not trimmed.
+	//
+	// By default, a file is trimmed if a space follows each separator of its header, or of its first rows.
 	TrimSpace bool
+	// KeepSpace turns off that default.
+	KeepSpace bool
 	// SingleLineRecords declares that no field contains a line ending, which allows large files to be split among
 	// tasks. A record that violates this is a bad row. By default each file is one split, because a line
 	// ending at an arbitrary offset could be inside quotes.
@@ -152,6 +160,7 @@ func untypedOptions[T any](o *Options[T]) Options[any] {
 		InlineComments: o.InlineComments, Quote: o.Quote, NoQuotes: o.NoQuotes, Escape: o.Escape,
 		AllowShortRows: o.AllowShortRows, AllowLongRows: o.AllowLongRows, KeepEmptyRows: o.KeepEmptyRows,
 		Decimal: o.Decimal, Thousands: o.Thousands, Encoding: o.Encoding, LineEnd: o.LineEnd, LastDay: o.LastDay,
+		KeepSpace: o.KeepSpace, SkipTotals: o.SkipTotals, KeepTotals: o.KeepTotals,
 	}
 	if o.EventTime != nil {
 		u.EventTime = placeholderEventTime

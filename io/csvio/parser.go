@@ -35,6 +35,11 @@ type parser struct {
 	skipEmptyRows bool
 	// emptyLineIsRecord is set if an empty line is a record with one empty field.
 	emptyLineIsRecord bool
+	// beforeNextRecord, if set, is called once, with the first line of the next record.
+	beforeNextRecord func(line []byte)
+	// checksTotals is set once the header has been read. firstRow is then the offset of the file's first row.
+	checksTotals bool
+	firstRow     int64
 }
 
 // A fieldSpan locates a field of a quoted record, either in parser.record or in parser.unescapeBuffer.
@@ -63,7 +68,19 @@ func (p *parser) next() error {
 		if (line[0] == p.comma || p.trimsWhitespace) && p.skipEmptyRows && p.hasOnlySeparators(line) {
 			continue
 		}
+		if p.beforeNextRecord != nil {
+			p.beforeNextRecord(line)
+			p.beforeNextRecord = nil
+		}
 		p.record = line
+		if p.checksTotals && p.in.Buffered() <= tailBytes && p.hasTotalsLabel() {
+			if isRow, err := p.checkTotals(); err != nil {
+				return err
+			} else if !isRow {
+				continue
+			}
+			line = p.record
+		}
 		switch {
 		case p.escape != 0 || p.inlineComments:
 			if p.isCommentAt(0) {

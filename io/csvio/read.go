@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/hive"
 	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -169,6 +171,9 @@ func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan 
 		err = errors.Join(s.checkReadable(), s.checkTimeDefaults())
 	}
 	d, dialectErr := dialectOf(opts, wording.Go)
+	if err == nil {
+		d.adaptTo(s)
+	}
 	if err == nil && d.columns != nil {
 		_, err = s.matchColumns(d.columns, s.possiblePartitions(pattern))
 	}
@@ -178,4 +183,17 @@ func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan 
 		Check: func(ctx context.Context, files []filesource.File) error { return d.checkHeaders(ctx, s, files) },
 	}
 	return &readPlan{files, s, d, err == nil && opts.EventTime != nil && opts.Follow == nil && s.hasLayoutWithoutYear() && s.yearReferenceDate.IsZero()}
+}
+
+// adaptTo lets the fields of s identify the header of a file.
+func (d *dialect) adaptTo(s *schema) {
+	d.isHeader = func(names []string, path string) bool {
+		_, err := s.matchColumns(names, hive.PartitionsOf(path))
+		return err == nil
+	}
+
+	// A tag that includes the space after a separator asks to keep it.
+	if slices.ContainsFunc(s.fields, func(f field) bool { return strings.HasPrefix(f.name, " ") }) {
+		d.detectsSpacing = false
+	}
 }

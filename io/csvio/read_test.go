@@ -83,7 +83,7 @@ func TestEachRowIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 }
 
 // noDetectionOptions disables all format detection, to match encoding/csv.
-var noDetectionOptions = csvio.Options[triple]{Columns: abc, Compression: compression.None, Encoding: charset.Bytes, LineEnd: charset.LF}
+var noDetectionOptions = csvio.Options[triple]{KeepEmptyRows: true, KeepSpace: true, KeepTotals: true, Columns: abc, Compression: compression.None, Encoding: charset.Bytes, LineEnd: charset.LF}
 
 // compareWithEncodingCSV reads content with the connector and with encoding/csv. They must agree if the
 // latter accepts all of it.

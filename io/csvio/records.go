@@ -12,23 +12,34 @@ import (
 	"github.com/millrace/millrace/io/internal/wording"
 )
 
-// Records reads files without a row type, for the file connector of SQL. Programs use [Source].
+// Records reads files without a row type, for the file connector of SQL. Programs use [Source]. If isHeader is not
+// nil, it recognizes the header below a title.
 //
 // Not for users.
-func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] {
+func Records(pattern string, opts Options[struct{}], isHeader func(names []string) bool) records.Input[records.CSV] {
 	o := untypedOptions(&opts)
 	d, err := dialectOf(o, wording.SQL)
-	files := &filesource.Files{Name: "csvio", Pattern: pattern, Options: fileSourceOptions(o, d.textOptions), Format: d.String(), Err: err}
+	if isHeader != nil {
+		d.isHeader = func(names []string, _ string) bool { return isHeader(names) }
+	}
+
+	// Checkpoints store the description, and a stored job must be able to add this option.
+	described := d
+	described.keepEmptyRows = false
+	files := &filesource.Files{Name: "csvio", Pattern: pattern, Options: fileSourceOptions(o, d.textOptions), Format: described.String(), Err: err}
 	d.allowSplitting(files)
 	return records.Input[records.CSV]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (records.CSV, error) {
-		r := &recordReader{decoder: decoder{parser: parser{dialect: d, in: in}}}
+		r := &recordReader{decoder: decoder{ctx: ctx, parser: parser{dialect: d, in: in}}}
 		r.startReview = func() { r.review.start(ctx, files, &r.parser) }
 		var err error
 		if r.names, err = r.parser.skipHeader(ctx); err == io.EOF {
 			return r, r.parser.skipTo(math.MaxInt64)
 		}
-		// As in PostgreSQL, a line without values is a row of nulls.
-		r.parser.expectedFieldCount, r.parser.skipEmptyRows, r.parser.emptyLineIsRecord = len(r.names), false, len(r.names) == 1
+		r.parser.expectedFieldCount = len(r.names)
+		r.parser.skipEmptyRows = !d.keepEmptyRows && len(r.names) > 1
+
+		// As in PostgreSQL, an empty line is the only way to write a null in a single column.
+		r.parser.emptyLineIsRecord = len(r.names) == 1
 		return r, err
 	}}
 }
@@ -36,7 +47,6 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.CSV] 
 // A recordReader implements [records.CSV].
 type recordReader struct {
 	decoder
-	names []string
 	// startReview is called by Select, so that sampling, which selects nothing, logs no warnings.
 	startReview func()
 }
@@ -52,6 +62,12 @@ func (r *recordReader) Select(columns []int) {
 	r.startReview()
 }
 
+func (r *recordReader) CheckPeriods(columns []int) {
+	if r.parser.doubtsPeriods(len(r.names)) {
+		r.floatColumns = columns
+	}
+}
+
 func (r *recordReader) Next() (_ [][]byte, err error) {
 	for p := &r.parser; ; {
 		if err = p.next(); err == nil && len(p.fields) != p.expectedFieldCount {
@@ -63,7 +79,10 @@ func (r *recordReader) Next() (_ [][]byte, err error) {
 		if err == nil && p.in.MaybeInvalidUTF8() {
 			err = r.checkUTF8()
 		}
-		if err == nil && r.review.isDue(p.in) {
+		if err == nil && r.floatColumns != nil {
+			err = r.checkPeriods()
+		}
+		if err == nil && r.review.isDue() {
 			r.review.examine()
 		} else if err == io.EOF {
 			r.review.conclude()

@@ -2,7 +2,6 @@ package csvio_test
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,10 +14,8 @@ import (
 )
 
 type reviewed struct {
-	S string     `csv:"s,optional"`
-	F float64    `csv:"f,optional"`
-	D *time.Time `csv:"d,optional,layout=01/02/2006"`
-	U time.Time  `csv:"u,optional,layout=unixms"`
+	S string    `csv:"s,optional"`
+	U time.Time `csv:"u,optional,layout=unixms"`
 }
 
 func TestLikelyMisreadingsAreLogged(t *testing.T) {
@@ -28,26 +25,17 @@ func TestLikelyMisreadingsAreLogged(t *testing.T) {
 		options options
 		warning string
 	}{
-		"totals":                 {"s,f\na,1\nb,2\nTotal,3\n,\n", options{}, "line of totals"},
-		"totals of a large file": {"s,f\n" + strings.Repeat("a line of thirty-two bytes..,10\n", 100_000) + "Total,3\n", options{}, "line of totals"},
-		"a row named Total":      {"s,f\na,1\nb,2\nTotal,3\nc,4\n", options{}, ""},
-		"units":                  {"s\nkg\n1\n2\n3\n", options{}, "line of units"},
-		"skipped units":          {"s\nkg\n1\n2\n3\n", options{Columns: []string{"s"}, SkipLines: 2}, ""},
-		"seconds":                {"u\n1709294400\n", options{}, "layout=unix "},
-		"milliseconds":           {"u\n0\n1709294400000\n", options{}, ""},
-		"day first":              {"d\n01/03/2024\n02/03/2024\n", options{}, "order of day and month"},
-		"month first":            {"d\n03/01/2024\n03/02/2024\n", options{}, ""},
-		"monthly":                {"d\n01/01/2024\n02/01/2024\n", options{}, ""},
-		"thousands":              {"f\n998\n1.018\n", options{}, "may separate thousands"},
-		"confirmed decimals":     {"f\n998\n1.018\n", options{Decimal: '.'}, ""},
-		"decimals":               {"f\n998\n1.018\n1.5\n", options{}, ""},
-		"apostrophes":            {"s\n'a'\n'b'\n", options{}, "set Quote to an apostrophe"},
-		"confirmed apostrophes":  {"s\n'a'\n", options{Quote: '"'}, ""},
-		"escapes":                {"s\na\\\\b\n", options{}, "set Escape"},
-		"configured escapes":     {"s\na\\\\b\n", options{Escape: '\\'}, ""},
-		"paths":                  {"s\nC:\\a\n\\\\host\\a\n", options{}, ""},
-		"UTF-8":                  {"s\nKöln\n", options{Encoding: charset.Windows1252}, "looks like UTF-8"},
-		"Windows-1252":           {"s\nK\xf6ln\n", options{Encoding: charset.Windows1252}, ""},
+		"units":                 {"s\nkg\n1\n2\n3\n", options{}, "line of units"},
+		"skipped units":         {"s\nkg\n1\n2\n3\n", options{Columns: []string{"s"}, SkipLines: 2}, ""},
+		"seconds":               {"u\n1709294400\n", options{}, "layout=unix "},
+		"milliseconds":          {"u\n0\n1709294400000\n", options{}, ""},
+		"apostrophes":           {"s\n'a'\n'b'\n", options{}, "set Quote to an apostrophe"},
+		"confirmed apostrophes": {"s\n'a'\n", options{Quote: '"'}, ""},
+		"escapes":               {"s\na\\\\b\n", options{}, "set Escape"},
+		"configured escapes":    {"s\na\\\\b\n", options{Escape: '\\'}, ""},
+		"paths":                 {"s\nC:\\a\n\\\\host\\a\n", options{}, ""},
+		"UTF-8":                 {"s\nKöln\n", options{Encoding: charset.Windows1252}, "looks like UTF-8"},
+		"Windows-1252":          {"s\nK\xf6ln\n", options{Encoding: charset.Windows1252}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := logtest.Capture(t)
@@ -85,7 +73,7 @@ func TestAResumedSinkWarnsOfAnotherHeader(t *testing.T) {
 		}
 		commit(false, "a")
 		commit(true, "b")
-		log.Want("header=b,s,f,d,u")
+		log.Want("header=b,s,u")
 		commit(true, "b")
 		log.Want("")
 	}

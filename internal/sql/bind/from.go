@@ -107,7 +107,7 @@ func scanOf(pos syntax.Pos, t logical.Table, alias string) from {
 	f := from{node: logical.New(pos, &logical.Scan{Table: t}, nil, columns)}
 	for i, c := range columns {
 		isImplicit := i >= schema.Explicit()
-		f.entries = append(f.entries, entry{table: alias, name: c.Name, expr: expr.Of(c), hidden: isImplicit, implicit: isImplicit})
+		f.entries = append(f.entries, entry{table: alias, name: c.Name, expr: expr.Of(c), hidden: isImplicit, implicit: isImplicit, source: t})
 	}
 	return f
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/util/lists"
 )
@@ -24,6 +25,8 @@ type entry struct {
 	onlyByName bool
 	// implicit is set for a column such as filename. It is also hidden, and any other meaning of its name takes precedence.
 	implicit bool
+	// source is set for a column that comes directly from a table.
+	source logical.Table
 }
 
 // implicitScope returns the scope of the implicit columns of s.

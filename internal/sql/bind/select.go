@@ -177,6 +177,9 @@ func (b *binder) items(s *selection, c *clause) (r boundQuery) {
 			continue
 		}
 		for _, e := range starEntries(item, s) {
+			if t, ok := e.source.(interface{ NoteStar() }); ok {
+				t.NoteStar()
+			}
 			r.names = append(r.names, e.name)
 			r.exprs = append(r.exprs, e.expr.At(item.Expr.Pos))
 		}

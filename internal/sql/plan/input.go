@@ -144,6 +144,8 @@ type Table struct {
 	JoinedAsOf []bool
 	// OnUse, if set, is called with the columns that each scan evaluates, even if it shares its source.
 	OnUse func(needed []bool)
+	// OnStar, if set, is called if * stands for the columns.
+	OnStar func()
 
 	opened map[*model.Pipeline]*openTable
 	kind   *physical.InputKind // nil until a query needs it
@@ -157,6 +159,13 @@ func (t *Table) Schema() logical.Schema {
 		s.Synonyms[t.Columns[a.First].Name] = t.Columns[a.Column].Name
 	}
 	return s
+}
+
+// NoteStar records that * stands for the columns of t.
+func (t *Table) NoteStar() {
+	if t.OnStar != nil {
+		t.OnStar()
+	}
 }
 
 // inputKind returns how the rows of t arrive. Only its transforms show that, but a query must be planned before it adds any

@@ -27,6 +27,9 @@ type Connector struct {
 	Infer func(t *Table) ([]value.Field, error)
 	// StoresSchema is set if Infer has no other effect, so that a job can keep the columns of its previous start.
 	StoresSchema bool
+	// SampleOptions is set if Infer takes the types from a sample, and lists the options on which they depend. A job keeps
+	// the types while those options are unchanged; see [Table.StoredTypes].
+	SampleOptions []string
 	// IgnoresUnused, if set, reports whether Read tolerates an unused column that has another type. A connector that sets it
 	// always tolerates a missing one.
 	IgnoresUnused func(t *Table) bool
@@ -86,6 +89,14 @@ type Table struct {
 	CaseInsensitive []string
 	// FormerColumns is set during Infer to the names of the columns that the job has stored, if any.
 	FormerColumns []string
+	// StoredTypes is set during Infer to the types that the job has sampled before. LacksStoredTypes is set instead if
+	// the job may have read the table in a release that did not store them.
+	StoredTypes      map[string]value.Type
+	LacksStoredTypes bool
+	// Undecided names the columns whose types the job must not store, because no query can use them yet. Infer may set it.
+	Undecided []string
+	// IsExpanded is set if * stands for the columns in some query. Like Used, it is complete only once the job runs.
+	IsExpanded bool
 	// InOrder is set during Read if the rows may be printed in the order of the input.
 	InOrder bool
 	// CollectsRejected is set during Read if the script wants the rows that the source skips; see [plan.Input.Rejected].

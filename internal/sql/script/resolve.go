@@ -53,6 +53,7 @@ func (s *Session) ResolveSchemas(p *model.Pipeline, statements []syntax.Statemen
 	if isKnown {
 		s.isScripted = job.IsScripted
 		declareServerColumns(statements, job.ServerColumns)
+		s.storedJob = job.Read
 		s.Version.Stored = job.Read
 		s.Version.HasBarriers = job.HasBarriers
 		r.chooseSchemas(job)
@@ -176,6 +177,7 @@ func (r *resolver) plan(choice schemaChoice) (s *Session, err error) {
 	s = New()
 	r.configure(s)
 	s.schemas = choice
+	s.storedJob = r.session.storedJob
 	s.Version = r.session.Version
 	s.Now = r.session.Now
 	s.isScripted = r.session.isScripted

@@ -72,7 +72,7 @@ func (t *declaredTable) fieldsOf(s schema) []value.Field {
 		if dimensions, ignoresCase := strings.CutPrefix(c.Type, citext); ignoresCase {
 			c.Type = "text" + dimensions
 		}
-		typ, ok := parseInferredType(c.Type)
+		typ, ok := ParseTypeName(c.Type)
 		if !ok {
 			t.Fail("connector", "column %s has the type %s, which a job cannot store; declare the columns of %s", c.Name, c.Type, t.Name)
 		}
@@ -99,6 +99,9 @@ func (t *declaredTable) setSchema(s schema) {
 // attachSchema stores the schema with the transform that the connector has just added.
 func (t *declaredTable) attachSchema(p *model.Pipeline) {
 	nodes := p.Nodes()
+	if t.sampled != nil && len(nodes) > 0 {
+		resolved.Attach(nodes[len(nodes)-1], *t.sampled)
+	}
 	if t.schema == nil || len(nodes) == 0 {
 		return
 	}
@@ -141,10 +144,10 @@ func (t *declaredTable) rejectCaseInsensitive(column int) {
 	}
 }
 
-// parseInferredType inverts [value.Type.String]. The parser of SQL lacks types that only a database has, such as enum.
-func parseInferredType(name string) (value.Type, bool) {
+// ParseTypeName inverts [value.Type.String]. The parser of SQL lacks types that only a database has, such as enum.
+func ParseTypeName(name string) (value.Type, bool) {
 	if element, isArray := strings.CutSuffix(name, "[]"); isArray {
-		t, ok := parseInferredType(element)
+		t, ok := ParseTypeName(element)
 		return value.ArrayOf(t), ok
 	}
 	for k := value.Bool; k <= value.JSON; k++ {

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sql/aggregate"
 	"github.com/millrace/millrace/internal/sql/expr"
@@ -35,6 +36,8 @@ type Session struct {
 	// schemas and storages have the results of ResolveSchemas, by table.
 	schemas  schemaChoice
 	storages map[string]*storage
+	// storedJob reads the job that the script continues. It is nil if that is unknown.
+	storedJob func() (resolved.Record, error)
 	// optionFiles has the content of each file that an option names. A pipe can be read only once.
 	optionFiles map[string]string
 	// hasQueries is set once a statement has added a query to the pipeline.

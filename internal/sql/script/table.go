@@ -9,6 +9,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/naming"
@@ -32,6 +33,8 @@ type declaredTable struct {
 	isRead    bool
 	// schema has the inferred columns if the job stores them, and is otherwise nil.
 	schema schema
+	// sampled has the columns that the connector has inferred from a sample, or is nil.
+	sampled *resolved.Schema
 	// storage is nil unless the connector stores the rows.
 	storage *storage
 	queried *plan.Table
@@ -131,7 +134,7 @@ func (s *Session) createTable(c *syntax.CreateTable) {
 	if chosen := s.schemas[t.Name]; t.Columns == nil && chosen != nil {
 		t.setSchema(chosen)
 	} else if t.Columns == nil {
-		t.infer(c.Name.Pos)
+		s.inferSampled(t, c.Name.Pos)
 	}
 	t.defineColumns()
 	t.defineMetadata(c.Columns)
@@ -236,6 +239,7 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		table.EventTime = t.columns[t.eventTime].Name
 	}
 	t.Used = make([]bool, len(t.Columns))
+	table.OnStar = func() { t.IsExpanded = true }
 	table.OnUse = func(needed []bool) {
 		t.isRead = true
 		if t.eventTime >= 0 { // the source itself evaluates it
@@ -347,7 +351,7 @@ func (s *Session) file(from *syntax.Table) (logical.Table, error) {
 		key += fmt.Sprintf(" %s=%q", name, t.options[name].text)
 	}
 	if s.files[key] == nil {
-		t.infer(from.Pos)
+		s.inferSampled(t, from.Pos)
 		t.defineColumns()
 		s.files[key] = t.planned(isStandardInput(path))
 	}

@@ -145,6 +145,9 @@ func (c *Cursor) ReadAhead() (b []byte, last bool, err error) {
 	return c.buf[c.pos:c.end], c.eof, err
 }
 
+// Unread returns the raw bytes from Offset on that are in the buffer. Unlike ReadAhead, it never waits for input.
+func (c *Cursor) Unread() []byte { return c.buf[c.pos:c.end] }
+
 // Advance consumes n of the bytes returned by ReadAhead; lines is the number of line endings among them.
 func (c *Cursor) Advance(n int, lines int64) {
 	c.start, c.pos, c.lineCount, c.linesBeforeRecord = c.pos+n, c.pos+n, c.lineCount+lines, c.lineCount+lines

@@ -20,6 +20,9 @@ type CSV interface {
 	Header() []string
 	// Select limits the cells that Next sets.
 	Select(columns []int)
+	// CheckPeriods makes Next fail if one of the given selected columns has a number such as 1.200, and the file does
+	// not show that its period is a decimal point.
+	CheckPeriods(columns []int)
 	// Next returns a cell for each column, or io.EOF. A null is nil. The cells are valid until the next call, which
 	// continues after a malformed record.
 	Next() ([][]byte, error)

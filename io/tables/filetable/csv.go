@@ -1,6 +1,7 @@
 package filetable
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -26,6 +27,14 @@ type csvFormat struct {
 	header, detected bool
 	// quotesAreText is set if the sample shows that the file does not quote its cells.
 	quotesAreText bool
+	// names has the columns by which the header is recognized below a title, or is nil.
+	names []string
+	// numbers and dates are the notations that the options specify.
+	numbers, dates notation
+	// inferred has the decisions about the columns of an inferred table, by name.
+	inferred map[string]csvColumn
+	// readsMarkers is set if words such as NA are NULL in inferred columns other than text.
+	readsMarkers bool
 }
 
 func newCSV(t *script.Table, pattern string, tabs bool) *csvFormat {
@@ -46,6 +55,18 @@ func newCSV(t *script.Table, pattern string, tabs bool) *csvFormat {
 		Encoding: encoding(t), MaxRecordBytes: t.Int("max_record_bytes", 0), Follow: follow(t),
 		LineEnd: map[string]charset.LineEnd{"lf": charset.LF, "cr": charset.CR}[t.Choice("line_end", "auto", "lf", "cr")],
 	}}
+	c.numbers, c.dates = declaredNotations(t)
+	c.readsMarkers = !t.Has("null_values")
+	c.options.KeepSpace = t.Has("trim_space") && !c.options.TrimSpace
+	c.options.KeepEmptyRows = t.Bool("keep_empty_rows")
+	totals := t.Choice("totals", "fail", "skip", "keep")
+	c.options.SkipTotals = totals == "skip"
+	c.options.KeepTotals = totals == "keep"
+	if !t.Has("skip_lines") {
+		for _, column := range t.Columns {
+			c.names = append(c.names, column.Name)
+		}
+	}
 	if c.options.Comma == 0 {
 		if c.options.Comma = ','; tabs {
 			c.options.Comma = '\t'
@@ -66,13 +87,17 @@ func newCSV(t *script.Table, pattern string, tabs bool) *csvFormat {
 }
 
 func (c *csvFormat) input() records.Input[records.CSV] {
-	input := csvio.Records(c.pattern, c.options)
+	var isHeader func([]string) bool
+	if c.names != nil {
+		isHeader = c.isHeader
+	}
+	input := csvio.Records(c.pattern, c.options, isHeader)
 	if !c.quotesAreText {
 		return input
 	}
 	options := c.options
 	options.NoQuotes = true
-	plain := csvio.Records(c.pattern, options)
+	plain := csvio.Records(c.pattern, options, isHeader)
 
 	// Checkpoints store the description. The guess stays out of it, so that a job that read the file with quotes resumes.
 	plain.Format = input.Format
@@ -84,7 +109,10 @@ func (c *csvFormat) files() *filesource.Files { return c.input().Files }
 // scan passes up to the given number of records of a file to the function, and returns the header. It skips malformed
 // records, which the job reports, and returns their number.
 func (c *csvFormat) scan(ctx context.Context, f filesource.File, rows int, each func(cells [][]byte, in *filesource.Input)) (header []string, malformed int, err error) {
-	input := c.input()
+	// A line of totals is not evidence of the dialect or the types, unless it is a row.
+	sampled := *c
+	sampled.options.SkipTotals = !c.options.KeepTotals
+	input := sampled.input()
 	if err := input.Validate(); err != nil {
 		return nil, 0, err
 	}
@@ -140,7 +168,7 @@ func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, s *
 		joined = joined || guessesQuotes && joinsRows(in.Raw(), len(cells))
 		columns = append(columns, make([]guess, len(cells)-len(columns))...)
 		for i, cell := range cells {
-			columns[i].addCell(value.View(cell))
+			columns[i].addCell(value.View(cell), c.readsMarkers)
 		}
 	})
 
@@ -158,6 +186,7 @@ func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, s *
 		if g != nil && i < len(columns) {
 			g.add(columns[i].kind)
 			g.mixture.merge(&columns[i].mixture)
+			g.readings.merge(&columns[i].readings)
 		}
 	}
 	return err
@@ -178,6 +207,9 @@ func (c *csvFormat) source(r *reading) *filesource.Source[value.Row] {
 			return nil, err
 		}
 		reader.Select(slices.DeleteFunc(slices.Clone(d.columns), func(c int) bool { return c < 0 }))
+		if err := d.useNotations(c); err != nil {
+			return nil, err
+		}
 		d.rowNumber = rowsBefore
 		d.cursor = in
 		return d.skipping(d.decode), nil
@@ -193,6 +225,50 @@ type csvDecoder struct {
 	columns []int // of the file, by slot
 	// checksQuotes is set until the decoder has warned of a quote that joins rows.
 	checksQuotes bool
+	notations    []notation // by slot
+	readsMarkers bool
+}
+
+// useNotations sets the notation of each slot. It fails if a query uses a column that has two readings.
+func (d *csvDecoder) useNotations(c *csvFormat) error {
+	d.readsMarkers = d.Inferred && c.readsMarkers
+	d.notations = make([]notation, len(d.slots))
+	var withPeriods []int
+	for i, s := range d.slots {
+		column := c.inferred[s.Name]
+		if column.question != "" && d.isUsed(s) {
+			return fmt.Errorf("%s: %s", d.path, column.question)
+		}
+		switch k := s.Type.Kind; {
+		case k.IsNumber():
+			d.notations[i] = cmp.Or(c.numbers, column.notation)
+		case k.IsTime():
+			d.notations[i] = cmp.Or(c.dates, column.notation)
+		}
+		if s.Type.Kind.IsNumber() && d.notations[i] == standard && d.columns[i] >= 0 && d.isUsed(s) {
+			withPeriods = append(withPeriods, d.columns[i])
+		}
+	}
+	d.reader.CheckPeriods(withPeriods)
+	return nil
+}
+
+// parse converts a cell for slot i.
+func (d *csvDecoder) parse(i int, cell string) (v value.Value, err error) {
+	t := &d.slots[i].Type
+	isSampled := d.Inferred && !d.slots[i].hasGivenType
+	if isSampled && (t.Kind == value.Bool && kindOfText(cell) != value.Bool || t.Kind.IsNumber() && isCode(cell) && cell[0] == '0') {
+		err = value.Error(fmt.Sprintf("%.80q is text, and not a %v", cell, t))
+	} else {
+		v, err = d.notations[i].parse(*t, cell, d.Zone)
+	}
+	switch {
+	case err == nil && isSampled:
+		d.checkNumber(i, cell, v)
+	case err != nil && d.readsMarkers && isMarker(cell):
+		return value.Null, nil
+	}
+	return v, err
 }
 
 func (d *csvDecoder) warnOfJoinedRows() {
@@ -222,17 +298,16 @@ func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) err
 				case t.Kind == value.Text && t.Precision == 0:
 					v = value.Value{S: cell, Null: cells[column] == nil}
 				case cell == "" && (t.Kind != value.Text || cells[column] == nil):
-				case d.Inferred && (t.Kind == value.Bool && kindOfText(cell) != value.Bool || t.Kind.IsNumber() && isCode(cell) && cell[0] == '0'):
-					err = value.Error(fmt.Sprintf("%.80q is text, and not a %v", cell, t))
 				default:
-					v, err = value.ParseInput(*t, cell, d.Zone)
-					if err == nil {
-						d.checkNumber(i, cell, v)
-					}
+					v, err = d.parse(i, cell)
 				}
 			}
 			if err != nil || !d.set(i, v) {
-				return d.reader.Locate(column, d.invalid(i, err, "; if the value stands for NULL, add it to null_values"))
+				remedy := ""
+				if err != nil {
+					remedy = notationRemedy(*t, value.View(cells[column]))
+				}
+				return d.reader.Locate(column, d.invalid(i, err, remedy))
 			}
 		}
 		if err := d.end(); err != nil {
@@ -244,7 +319,7 @@ func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) err
 }
 
 func (c *csvFormat) output(w *writing) encoder {
-	for _, option := range []string{"quote", "escape", "skip_lines", "line_end"} {
+	for _, option := range []string{"quote", "escape", "skip_lines", "line_end", "decimal", "date_order"} {
 		if w.Has(option) {
 			w.Fail(option, "option %s is only for reading; remove it", option)
 		}
@@ -283,7 +358,14 @@ func (c *csvFormat) output(w *writing) encoder {
 		w.files.Format += ", for spreadsheets"
 		w.files.Header = append([]byte(spreadsheet.ByteOrderMark), w.files.Header...)
 	}
+
+	// Readers skip a line of only delimiters. Empty quotes prevent that, and are still NULL in any type but text.
+	quotable := slices.IndexFunc(w.Columns, func(c value.Field) bool { return c.Type.Kind != value.Text })
+	if len(w.Columns) == 1 || w.changeColumn != "" {
+		quotable = -1
+	}
 	return func(dst []byte, row value.Row) []byte {
+		start := len(dst)
 		for i := range w.Columns {
 			switch v, t, from := row.Get(i), &w.Columns[i].Type, len(dst); {
 			case v.Null:
@@ -300,6 +382,9 @@ func (c *csvFormat) output(w *writing) encoder {
 				}
 			}
 			dst = append(dst, delimiter)
+		}
+		if len(dst)-start == len(w.Columns) && quotable >= 0 {
+			dst = slices.Insert(dst, start+quotable, '"', '"')
 		}
 		return append(dst[:len(dst)-1], '\n')
 	}

@@ -14,23 +14,22 @@ import (
 
 // This file guesses the dialect of a CSV file. A restart guesses again, and a stored job depends on the columns and the
 // dialect that it started with. A rule may therefore change a guess only for files that no job could read correctly.
-// For all other files, it adds a doubt.
 
 const (
 	// dialectRows is the number of records from which the delimiter and the header are detected.
 	dialectRows = 200
-	// titleRows is the number of records after the first among which a later header is sought.
-	titleRows = 10
+	// titleRows is the number of lines after the first among which a later header is sought.
+	titleRows = 20
 	// maxNameBytes is the length above which a cell is unlikely to be a name.
 	maxNameBytes = 40
 )
 
 // A head holds the first records of a file.
 type head struct {
-	first     []string
-	rows      [][]string // the well-formed records after the first
-	lines     []int      // the line numbers of up to titleRows rows
-	malformed int
+	first      []string
+	rows       [][]string // the well-formed records after the first
+	secondLine int        // the line number of the first of the rows
+	malformed  int
 }
 
 func (c *csvFormat) readHead(ctx context.Context, f filesource.File) (h head, err error) {
@@ -40,9 +39,8 @@ func (c *csvFormat) readHead(ctx context.Context, f filesource.File) (h head, er
 			row[i] = string(cell)
 		}
 		h.rows = append(h.rows, row)
-		if len(h.rows) <= titleRows {
-			line, _ := in.LineNumber() // reading reports the error
-			h.lines = append(h.lines, line)
+		if len(h.rows) == 1 {
+			h.secondLine, _ = in.LineNumber() // reading reports the error
 		}
 	})
 	return h, err
@@ -71,19 +69,37 @@ func (c *csvFormat) detect(ctx context.Context, f filesource.File, s *sample) er
 	}
 	if !c.table.Has("trim_space") {
 		loose := *c
+		loose.options.KeepSpace = true
 		loose.options.LazyQuotes = !c.options.NoQuotes
 		first, _, _ := loose.scan(ctx, f, 0, nil)
 		c.options.TrimSpace = len(first) > 1 && !slices.ContainsFunc(first[1:], func(cell string) bool { return !strings.HasPrefix(cell, " ") })
 	}
 	h, err := c.readHead(ctx, f)
+	if c.skipTitle(ctx, f, h) {
+		// An earlier release has taken a padded title for the header, and the job's columns would change.
+		if c.table.LacksStoredTypes && h.isTable() {
+			return fmt.Errorf("%s has a title, which the stored job may have read as the header; to keep that, set skip_lines to 0, and to skip the title, use a new state directory", f.Path)
+		}
+		s.doubts = nil // they concern the title
+		h, err = c.readHead(ctx, f)
+	}
 	c.detected = h.first != nil
 	if !c.detected {
 		return err
 	}
-	if !c.table.Has("header") {
+	hasTitle := c.names != nil
+	if !c.table.Has("header") && !hasTitle {
 		c.header = !looksLikeData(h.first, h.columns(0), c.options.Null) && !h.isLog()
 	}
-	c.reviewHeader(h, f, s)
+	if c.header && !c.table.Has("skip_lines") {
+		if line := h.laterHeader(); line > 1 && !hasTitle {
+			return doubtfulTitleError(f, line)
+		}
+		c.names = columnNames(h.first)
+	}
+	if !hasTitle {
+		c.reviewHeader(h, f, s)
+	}
 	for i := 0; i < len(h.first) && !c.header; i++ {
 		c.options.Columns = append(c.options.Columns, fmt.Sprint("column", i))
 	}
@@ -190,10 +206,7 @@ func (h head) isLog() bool {
 
 // reviewHeader adds a doubt if the role of the first line is uncertain.
 func (c *csvFormat) reviewHeader(h head, f filesource.File, s *sample) {
-	line := h.laterHeader()
 	switch {
-	case line > 1 && c.header && !c.table.Has("skip_lines"):
-		s.doubt("the first line is read as the header, but may be a title; if line %d is the header, set skip_lines to %d, and otherwise to 0", line, line-1)
 	case c.table.Has("header"):
 	case !c.header && areLabels(h.first):
 		s.doubt("the first line is read as a row, but may be a header; set header to true, or to false to confirm the guess")
@@ -202,25 +215,11 @@ func (c *csvFormat) reviewHeader(h head, f filesource.File, s *sample) {
 	}
 }
 
-// laterHeader returns the line number of a record that is a likelier header than the first, or 0.
+// laterHeader returns the line number of the second record if it may be the header, and otherwise 0. A title can fill
+// its row, so only a row of text above typed values shows that.
 func (h head) laterHeader() int {
-	if len(h.first) == 0 || h.first[0] == "" {
-		return 0
-	}
-	if !isTitle(h.first) {
-		// A title can fill its row, so only a row of text above typed values shows the header.
-		if len(h.rows) > 2 && areNames(h.rows[0]) && slices.ContainsFunc(h.columns(1), isTyped) {
-			return h.lines[0]
-		}
-		return 0
-	}
-	for i, line := range h.lines {
-		if row := h.rows[i]; !isTitle(row) {
-			if areNames(row) || areLabels(row) {
-				return line
-			}
-			break
-		}
+	if len(h.rows) > 2 && h.first[0] != "" && areNames(h.rows[0]) && slices.ContainsFunc(h.columns(1), isTyped) {
+		return h.secondLine
 	}
 	return 0
 }

@@ -4,8 +4,8 @@
 // It converts between SQL rows and the records of packages csvio, jsonio and parquetio, which list, decompress, parse,
 // resume and commit the files.
 //
-// Invariant: a value that does not fit its column is an error with its file and line, and never NULL. An uncertain
-// guess is a warning with the option that changes it.
+// Invariant: a value that does not fit its column is an error with its file and line, and never NULL. The exception
+// is a marker such as NA in an inferred column. A value with two readings is an error with the option that selects one.
 //
 // # Paths
 //
@@ -20,14 +20,14 @@
 //
 // These guesses raise a data warning:
 //   - A first line of years or ascending numbers is a row.
-//   - A title above the header is the header. So is the first line of a single text column, of a file of text that is
-//     not named .csv or .tsv, or one that resembles the rows.
+//   - The first line is the header of a single text column, of a file of text that is not named .csv or .tsv, and if
+//     it resembles the rows.
 //   - If two delimiters divide every line, a tab or semicolon is chosen. The comma is chosen if only it shows that the
 //     first line is data.
 //   - If a quote in TSV joins lines that are complete rows, quotes are text, provided that the table is a single file
 //     that is not followed, and a typed column confirms it.
 //   - A column of mostly numbers, times or booleans is text if it has other values, or jsonb if JSON types are mixed.
-//     Formatted numbers such as 1,200, and JSON strings with numbers of different widths, are text too.
+//     Numbers with a unit, such as $1,200, and JSON strings with numbers of different widths, are text too.
 //   - After the sample, +4930 in a number column loses its sign, and a long integer in a double precision column is
 //     rounded.
 //
@@ -94,6 +94,7 @@ func Connector() streamsql.Option {
 		}
 		s.Connectors[script.FileConnector] = &script.Connector{
 			Name: script.FileConnector, Options: slices.Concat(commonOptions, csvOptions, []string{"layout", "ignore_table_log", "codec"}),
+			SampleOptions: sampleOptions,
 			Infer: func(t *script.Table) (columns []value.Field, err error) {
 				pipe := pipes.of(t)
 				if err := pipe.fill(context.Background()); err != nil {
@@ -123,13 +124,16 @@ func Connector() streamsql.Option {
 var (
 	commonOptions = []string{
 		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split", "on_error",
+		"types", "ignore_extra_columns",
 		"follow", "follow_delay", "follow_clock", "ignore_clock", "max_ahead", "assume_complete", "reread",
 		"change_column", "overwrite", "shards", "max_file_bytes",
 	}
 	csvOptions = []string{
 		"delimiter", "header", "quote", "escape", "comment", "skip_lines", "null_values", "trim_space", "lazy_quotes",
-		"allow_short_rows", "allow_long_rows", "line_end", "spreadsheet",
+		"allow_short_rows", "allow_long_rows", "line_end", "spreadsheet", "decimal", "date_order", "totals", "keep_empty_rows",
 	}
+	// sampleOptions omits the options that a stored job may have to add in order to continue.
+	sampleOptions    = []string{"format", "sample_rows", "all_text", "delimiter", "header", "quote", "skip_lines", "comment", "null_values", "trim_space"}
 	optionsOfFormats = map[string][]string{"csv": csvOptions, "json": {"layout"}, "parquet": {"ignore_table_log", "codec"}}
 	formatsOfNames   = map[string]string{".csv": "csv", ".tsv": "tsv", ".json": "json", ".jsonl": "json", ".ndjson": "json", ".parquet": "parquet"}
 )

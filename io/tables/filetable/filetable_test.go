@@ -73,7 +73,7 @@ func TestInferredTypes(t *testing.T) {
 
 func TestDetectedFormatsAndDialects(t *testing.T) {
 	for content, want := range map[string]string{
-		"a;b\n1,5;2,5\n":                  `a,b / "1,5","2,5"`,
+		"a;b\n1,5;2,5\n":                  "a,b / 1.5,2.5",
 		"a\tb\nx,y\t2\n":                  `a,b / "x,y",2`,
 		"a|b\n1|2\n":                      "a,b / 1,2",
 		"\"a;x\",b\n\"1;2\",2\n":          "a;x,b / 1;2,2",
@@ -81,10 +81,10 @@ func TestDetectedFormatsAndDialects(t *testing.T) {
 		"a,b\r1,2\r":                      "a,b / 1,2",
 		"1,x\n2,y\n":                      "column0,column1 / 1,x / 2,y",
 		"a,,a,a_1,a\n1,2,3,4,5\n":         "a,column1,a_2,a_1,a_3 / 1,2,3,4,5",
-		"1/1/2020\n5/7/1995\n":            "column0 / 1/1/2020 / 5/7/1995",
+		"1/1/2020\n5/17/1995\n":           "column0 / 2020-01-01 / 1995-05-17",
 		"a\nx\n\ny\n":                     "a / x /  / y",
 		"a,b\n":                           "a,b",
-		"a,b\n,\n1,2\n":                   "a,b / , / 1,2",
+		"a,b\n,\n1,2\n":                   "a,b / 1,2",
 		"[\n {\"a\": 1},\n {\"a\": 2}\n]": "a / 1 / 2",
 		"{\"a\":1,\"b\":2}\n{ \"b\" : 3 , \"\\u0061\":4 }\n{}\n{\"a\":5,\"a\":6}": "a,b / 1,2 / 4,3 / , / 6,",
 	} {
@@ -97,9 +97,8 @@ func TestErrorsNameARemedyThatWorks(t *testing.T) {
 	for _, c := range []struct{ file, content, options, place, remedy, fixed, want string }{
 		{"a.csv", "n\n1\nx\n", ", sample_rows => 1", `a.csv:3:1: column "n"`, "set sample_rows to 0", "sample_rows => 0", "n / 1 / x"},
 		{"a.csv", "n\n1\n007\n", ", sample_rows => 1", "a.csv:3:1", "set sample_rows to 0", "sample_rows => 0", "n / 1 / 007"},
-		{"a.csv", "n,m\n1,1\nNA,2\n", ", sample_rows => 1", "a.csv:3:1", "null_values", "null_values => 'NA, -'", "n,m / 1,1 / ,2"},
+		{"a.csv", "n,m\n1,1\nk.A.,2\n", ", sample_rows => 1", "a.csv:3:1", "null_values", "null_values => 'k.A., -'", "n,m / 1,1 / ,2"},
 		{"a.csv", "a,b\n1,2\n3\n", "", "a.csv:3", "set allow_short_rows", "allow_short_rows => true", "a,b / 1,2 / 3,"},
-		{"a.csv", "Title\na;b\n1;2\n", "", "a.csv:2", "set skip_lines", "skip_lines => 1", "a,b / 1,2"},
 		{"a.csv", "a,b\n5\" nail,2\n", "", "a.csv:2", "set lazy_quotes, or quote to ''", "quote => ''", `a,b / "5"" nail",2`},
 		{"a.csv", "a,b\n\"x\\\"y\",2\n", "", "a.csv:2", `set escape to '\`, `escape => '\'`, `a,b / "x""y",2`},
 		{"a.csv", "a\nK\xf6ln\n", "", "a.csv:2", "set encoding to the file's encoding ('windows-1252'", "encoding => 'windows-1252'", "a / Köln"},
@@ -122,7 +121,7 @@ func TestInvalidJSONIsAnErrorEvenInAColumnThatIsNotNeeded(t *testing.T) {
 func TestFilesWithDifferentColumns(t *testing.T) {
 	inDirectory(t, files{"day=2024-03-01/a.csv": "a,b\n1,2\n", "day=2024-03-02/a.csv": "b,a,c\n3.5,4,5\n", "day=2024-03-03/b.csv": "a\n6\n"})
 	expect(t, "SELECT day + 1 AS d, b FROM '*/a.csv' ORDER BY 1", "d,b / 2024-03-02,2 / 2024-03-03,3.5")
-	expectWarning(t, "SELECT * FROM '*/a.csv' ORDER BY a", "a,b,day / 1,2,2024-03-01 / 4,3.5,2024-03-02", "column c is not read", "set union_by_name")
+	expectError(t, "SELECT * FROM '*/a.csv' ORDER BY a", `would omit "c"`, "set union_by_name")
 	expectError(t, "SELECT b FROM '*/*.csv'", `b.csv has no column "b"`, "set union_by_name")
 	expect(t, "SELECT * FROM read_csv('*/*.csv', union_by_name => true) ORDER BY a", "a,b,c,day / 1,2,,2024-03-01 / 4,3.5,5,2024-03-02 / 6,,,2024-03-03")
 }
@@ -140,9 +139,7 @@ func TestDeclaredTables(t *testing.T) {
 	expectError(t, table("at timestamp, WATERMARK FOR at AS at", "path = 'a.csv'"), "a.csv:4", "event time")
 	expectError(t, table("n int", "path = 'none.csv'"), "set allow_no_files")
 	expectError(t, table("n int", "path = 'a.json', delimiter = ';'"), "delimiter is for csv")
-	if _, log, _ := run(table("user_id int", "path = 'a.json'")); !strings.Contains(log, "no row has a key") {
-		t.Errorf("no warning about the misspelled column: %s", log)
-	}
+	expectError(t, table("user_id int", "path = 'a.json'"), `has the key "user_id"`)
 }
 
 func TestALargeFileKeepsItsOrder(t *testing.T) {
@@ -275,7 +272,7 @@ func TestLargeFilesAreNotSplitInsideCells(t *testing.T) {
 
 func TestTryCastDoesNotGuessTheOrderOfDayAndMonth(t *testing.T) {
 	inDirectory(t, files{"a.csv": "i,d\n1,01.02.2024\n2,13.02.2024\n3,2024-02-14\n"})
-	expect(t, "SELECT coalesce(try_cast(d AS date), to_date(d, 'DD.MM.YYYY')) AS d FROM 'a.csv'", "d / 2024-02-01 / 2024-02-13 / 2024-02-14")
+	expect(t, "SELECT coalesce(try_cast(d AS date), to_date(d, 'DD.MM.YYYY')) AS d FROM read_csv('a.csv', types => 'd text')", "d / 2024-02-01 / 2024-02-13 / 2024-02-14")
 
 	for _, typ := range []string{"date", "timestamp", "timestamptz"} {
 		query := func(text string) string {

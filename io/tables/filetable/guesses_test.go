@@ -28,7 +28,7 @@ func expectQuiet(t *testing.T, sql, want string) {
 	expectWarning(t, sql, want)
 }
 
-// The guessed results also guard the columns of stored jobs, which a restart infers again.
+// The guessed results also guard the names of the columns of stored jobs, which a restart infers again.
 func TestUncertainGuessesNameAnOptionThatWorks(t *testing.T) {
 	for _, c := range []struct{ name, file, content, guessed, remedy, option, want string }{
 		{"years", "a.csv", "country,2022,2023\nDE,5,7\n", "column0,column1,column2 / country,2022,2023 / DE,5,7", "set header to true", "header => true", "country,2022,2023 / DE,5,7"},
@@ -41,30 +41,12 @@ func TestUncertainGuessesNameAnOptionThatWorks(t *testing.T) {
 		{"text file", "a.txt", "one line\nanother line\n", "one line / another line", "set header to false", "header => false", "column0 / one line / another line"},
 		{"text rows", "a.csv", "ann,Rome\nbob,Rome\n", "ann,Rome / bob,Rome", "set header to false", "header => false", "column0,column1 / ann,Rome / bob,Rome"},
 		{"marker in the first row", "a.csv", "NA,x\n1,y\n", "NA,x / 1,y", "set header to false", "header => false, null_values => 'NA'", "column0,column1 / ,x / 1,y"},
-		{"markers", "a.csv", "i,n\n1,9\n2,NA\n3,-\n", "i,n / 1,9 / 2,NA / 3,-", "set null_values to 'NA,-'", "null_values => 'NA,-'", "i,n / 1,9 / 2, / 3,"},
-		{"blank marker", "a.csv", "n,i\n9,1\n ,2\n", "n,i / 9,1 /  ,2", "set trim_space", "trim_space => true", "n,i / 9,1 / ,2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inDirectory(t, files{c.file: c.content})
 			expectWarning(t, "SELECT * FROM '"+c.file+"'", c.guessed, c.remedy, c.file)
 			expectQuiet(t, fmt.Sprintf("SELECT * FROM read_csv('%s', %s)", c.file, c.option), c.want)
 		})
-	}
-}
-
-// The second line may also be a row of units, so the columns that it makes text have their own warnings.
-func TestATitleIsReported(t *testing.T) {
-	for _, c := range []struct{ content, guessed, skip, want string }{
-		{"Sales,,\n\n,,\nk,n,m\nx,1,2\n", "Sales,column1,column2 / ,, / k,n,m / x,1,2", "3", "k,n,m / x,1,2"},
-		{"Sales,May\nk,n\nx,1\ny,2\n", "Sales,May / k,n / x,1 / y,2", "1", "k,n / x,1 / y,2"},
-	} {
-		inDirectory(t, files{"a.csv": c.content})
-		expect(t, "SELECT * FROM 'a.csv'", c.guessed)
-		_, log, _ := run("SELECT * FROM 'a.csv'")
-		if !strings.Contains(log, "set skip_lines to "+c.skip) || !strings.Contains(log, "is read as text because of 'n'") {
-			t.Errorf("%q: want warnings of the title and of a column, got %s", c.content, log)
-		}
-		expectQuiet(t, "SELECT * FROM read_csv('a.csv', skip_lines => "+c.skip+")", c.want)
 	}
 }
 
@@ -84,12 +66,12 @@ func TestConfidentGuessesAreQuiet(t *testing.T) {
 }
 
 func TestMarkersMatterOnlyInColumnsThatAreUsed(t *testing.T) {
-	inDirectory(t, files{"a.csv": "i,n\n1,9\n2,10\n", "b.csv": "i,n\n3,NA\n", "quoted": "i,n\n1,9\n2,\"NA\"\n"})
+	inDirectory(t, files{"a.csv": "i,n\n1,9\n2,10\n", "b.csv": "i,n\n3,XX\n", "quoted": "i,n\n1,9\n2,\"XX\"\n"})
 	expectQuiet(t, "SELECT sum(i) FROM '*.csv'", "sum / 6")
 	expectWarning(t, "SELECT min(n) FROM '*.csv'", "min / 10", "column n is read as text", "as bigint")
-	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', null_values => 'NA')", "min / 9")
+	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', null_values => 'XX')", "min / 9")
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', all_text => true)", "min / 10")
-	expectWarning(t, "SELECT sum(nullif(n, 'NA')::bigint) FROM read_csv('quoted', null_values => 'NA')", "sum / 9", "nullif(n, 'NA')::bigint")
+	expectWarning(t, "SELECT sum(nullif(n, 'XX')::bigint) FROM read_csv('quoted', null_values => 'XX')", "sum / 9", "nullif(n, 'XX')::bigint")
 }
 
 func TestMostlyNumericColumnsAreReported(t *testing.T) {
@@ -130,11 +112,10 @@ func TestTextWithSomeNumbersIsQuiet(t *testing.T) {
 	expectQuiet(t, "SELECT max(id) FROM 'a.jsonl'", "max / 1002")
 }
 
-func TestFormattedNumbersAreReported(t *testing.T) {
-	inDirectory(t, files{"a.csv": "n;price\n9;9,5\n1,200;10,5\n"})
-	expectWarning(t, "SELECT max(n) FROM 'a.csv'", "max / 9", "column n is read as text because of '1,200'", "replace")
-	expectWarning(t, "SELECT max(replace(price, ',', '.')::numeric) FROM 'a.csv'", "max / 10.5", "'9,5'", "set all_text")
-	expectQuiet(t, "SELECT max(replace(n, ',', '')::numeric) FROM read_csv('a.csv', all_text => true)", "max / 1200")
+func TestNumbersWithUnitsAreReported(t *testing.T) {
+	inDirectory(t, files{"a.csv": "k,n\na,9%\nb,12%\n"})
+	expectWarning(t, "SELECT max(n) FROM 'a.csv'", "max / 9%", "column n is read as text because of '9%'", "replace", "set types")
+	expectQuiet(t, "SELECT max(replace(n, '%', '')::numeric) FROM read_csv('a.csv', types => 'n text')", "max / 12")
 }
 
 func TestChangedNumbersAreReported(t *testing.T) {
@@ -232,18 +213,8 @@ func TestAnExistingNameIsNotAPattern(t *testing.T) {
 	expectQuiet(t, "CREATE TABLE t (n int) WITH (connector = 'file', path = 'a[1].csv'); SELECT n FROM t", "n / 1")
 }
 
-func TestALaterColumnDoesNotFailAQuery(t *testing.T) {
-	inDirectory(t, files{"1.csv": "a,b\n1,2\n", "2.csv": "a,c,b\n3,5,4\n", "a.json": `{"n":1}` + "\n" + `{"m":2}`})
-	expectWarning(t, "SELECT a, b FROM '*.csv' ORDER BY a", "a,b / 1,2 / 3,4", "column c is not read", "2.csv", "set union_by_name")
-	expectQuiet(t, "SELECT * FROM read_csv('*.csv', union_by_name => true) ORDER BY a", "a,b,c / 1,2, / 3,4,5")
-	expectQuiet(t, "SELECT sum(b) FROM '*.csv'", "sum / 6")
-	expectWarning(t, "SELECT sum(n) FROM read_json('a.json', sample_rows => 1)", "sum / 1", "key m is not read", "set sample_rows to 0")
-	expectQuiet(t, "SELECT * FROM read_json('a.json', sample_rows => 0)", "n,m / 1, / ,2")
-}
-
-func TestTotalsAndUnconfiguredQuotesAreReported(t *testing.T) {
-	inDirectory(t, files{"a.csv": "k,n\na,1\nb,2\nTotal,3\n", "b.csv": "k,n\n'a',1\n"})
-	expectWarning(t, "SELECT sum(n) FROM 'a.csv'", "sum / 6", "line of totals", "a.csv")
+func TestUnconfiguredQuotesAreReported(t *testing.T) {
+	inDirectory(t, files{"b.csv": "k,n\n'a',1\n"})
 	expectWarning(t, "SELECT k FROM 'b.csv'", "k / 'a'", "set quote to an apostrophe")
 	expectQuiet(t, "SELECT k FROM read_csv('b.csv', quote => '''')", "k / a")
 }

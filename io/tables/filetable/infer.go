@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -35,6 +36,7 @@ type sample struct {
 	files, file, row int
 	spellings        map[string]*spellings // by name in lower case
 	doubts           []doubt
+	givenTypes       map[string]value.Type // by the option types
 }
 
 // doubt records an uncertain guess that affects all columns.
@@ -94,19 +96,72 @@ func infer(ctx context.Context, t *script.Table, pattern string) (row *sample, c
 			}
 		}
 	}
-	csv, _ := f.(*csvFormat)
-	allText := t.Bool("all_text")
-	for _, g := range row.fields {
-		if allText {
-			g.kind = value.Text
-		} else {
+	return row, row.columns(t), nil
+}
+
+// columns returns the sampled columns. The option types takes precedence over a stored type, and that over the sample.
+func (s *sample) columns(t *script.Table) (columns []value.Field) {
+	s.givenTypes = s.parseTypes(t)
+	fixed := map[string]value.Type{}
+	maps.Copy(fixed, t.StoredTypes)
+	if t.Bool("all_text") {
+		for _, g := range s.fields {
+			fixed[g.name] = value.Text.Type()
+		}
+	}
+	maps.Copy(fixed, s.givenTypes)
+	for _, g := range s.fields {
+		if typ, ok := fixed[g.name]; ok {
+			g.kind = typ.Kind
+		}
+	}
+
+	// Earlier releases knew only the standard notation and no markers, so their jobs keep the kinds of that reading.
+	csv, _ := s.format.(*csvFormat)
+	if csv != nil {
+		csv.resolve(s.fields, func(name string) bool {
+			_, isFixed := fixed[name]
+			return isFixed || t.LacksStoredTypes
+		})
+	}
+
+	for _, g := range s.fields {
+		if csv != nil && csv.inferred[g.name].question != "" {
+			t.Undecided = append(t.Undecided, g.name)
+		} else if _, isGiven := s.givenTypes[g.name]; !isGiven && !t.Bool("all_text") {
 			for _, message := range g.mixtureWarnings(syntax.Quote(g.name), csv) {
-				row.doubts = append(row.doubts, doubt{column: g.name, message: message})
+				s.doubts = append(s.doubts, doubt{column: g.name, message: message})
 			}
 		}
-		columns = append(columns, value.Field{Name: g.name, Type: g.result()})
+		typ, isFixed := fixed[g.name]
+		if !isFixed {
+			typ = g.result()
+		}
+		columns = append(columns, value.Field{Name: g.name, Type: typ})
 	}
-	return row, columns, nil
+	return columns
+}
+
+// parseTypes returns the types of the option types, such as 'code text, price numeric', by column.
+func (s *sample) parseTypes(t *script.Table) map[string]value.Type {
+	types := map[string]value.Type{}
+	for rest := strings.TrimSpace(t.Text("types", "")); rest != ""; {
+		// A name may have spaces and commas, so the longest one that fits is meant.
+		column := ""
+		for _, g := range s.fields {
+			if name := rest[:min(len(g.name)+1, len(rest))]; strings.EqualFold(name, g.name+" ") && (len(g.name) > len(column) || name == g.name+" " && len(g.name) == len(column)) {
+				column = g.name
+			}
+		}
+		name, next, _ := strings.Cut(rest[len(column):], ",")
+		typ, ok := script.ParseTypeName(strings.ToLower(strings.TrimSpace(name)))
+		if column == "" || !ok {
+			t.Fail("types", "%.40q in option types is not a column followed by a type; write them as DESCRIBE does, as in 'code text, price numeric'", rest)
+		}
+		types[column] = typ
+		rest = strings.TrimSpace(next)
+	}
+	return types
 }
 
 func formatOfContent(ctx context.Context, all *filesource.Files, found []filesource.File) (name string, err error) {
@@ -154,6 +209,7 @@ type guess struct {
 	byName           map[string]*guess
 	spellings        *spellings // of a column
 	mixture          mixture
+	readings         readings // of a CSV column
 }
 
 func (g *guess) field(name string) *guess {
@@ -185,11 +241,14 @@ func (g *guess) add(k value.Kind) {
 	}
 }
 
-// addCell adds a CSV cell.
-func (g *guess) addCell(cell string) {
+// addCell adds a CSV cell, which may stand for NULL if readsMarkers is set.
+func (g *guess) addCell(cell string, readsMarkers bool) {
 	k := kindOfText(cell)
 	g.add(k)
 	g.mixture.add(cell, k)
+	if k != value.Text || !readsMarkers || !isMarker(cell) {
+		g.readings.add(cell, k)
+	}
 }
 
 // addJSON adds a valid JSON value.

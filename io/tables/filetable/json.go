@@ -2,6 +2,7 @@ package filetable
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
@@ -85,25 +87,35 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 	for i, s := range r.slots {
 		slots[s.Name] = i
 	}
-	return filesource.NewParallel(input.Files, true, r.numbering(input.Files, func(ctx context.Context, in *filesource.Input, rowsBefore int64) (filesource.Decoder[value.Row], error) {
+	open := func(ctx context.Context, in *filesource.Input) (*jsonDecoder, func() error, error) {
 		next, err := input.Open(ctx, in)
 		d := &jsonDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), slotsByKey: slots, values: make([]span, len(r.slots)), seen: make([]bool, len(r.slots))}
-		d.rowNumber = rowsBefore
 		d.cursor = in
 		for i := 0; i < len(r.slots) && err == nil; i++ {
 			d.seen[i], err = d.usePartition(i)
 		}
-		// Other readers see only a part of a file, so they cannot tell that a key never occurs.
-		consume, seesAll := d.consume, !r.Inferred && input.Bounded() && in.AtFileStart && in.File.Size <= filesource.SequentialBytes
+		consume := d.consume
+		return d, func() error { return next(consume) }, err
+	}
+	checkLayouts := input.Check
+	input.Check = func(ctx context.Context, files []filesource.File) error {
+		if err := checkLayouts(ctx, files); err != nil {
+			return err
+		}
+		return r.checkKeys(datawarning.Mute(ctx), input.Files, files, open)
+	}
+
+	// Standard input cannot be checked in advance.
+	checksAtEnd := input.Bounded() && !input.Repeats()
+	return filesource.NewParallel(input.Files, true, r.numbering(input.Files, func(ctx context.Context, in *filesource.Input, rowsBefore int64) (filesource.Decoder[value.Row], error) {
+		d, next, err := open(ctx, in)
+		d.rowNumber = rowsBefore
 		return d.skipping(func(max int, emit func(*value.Row, model.Timestamp)) error {
 			for range max {
-				if err := next(consume); err != nil {
-					for i, seen := range d.seen {
-						if !seen && seesAll && err == io.EOF && d.row != "" {
-							log := warncode.ValueMissing.Report(ctx, r.pattern, r.slots[i].Name)
-							log.Warn("no row has a key for a column, so it is NULL; check its name", "file", in.File.Path, "column", r.slots[i].Name)
-						}
-					}
+				err := next()
+				if err == io.EOF && checksAtEnd && d.row != "" {
+					return cmp.Or(r.missingKeyError(d.seen), err)
+				} else if err != nil {
 					return err
 				}
 				emit(&d.row, model.NoTimestamp)
@@ -146,7 +158,9 @@ func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
 	key := columnOfKey(value.Unquote(value.View(b[start:end])))
 	slot, exact := d.slotsByKey[key]
 	if !exact {
-		slot = d.slotOfOtherKey(key)
+		if slot, err = d.slotOfOtherKey(key); err != nil {
+			return "", err
+		}
 	}
 	if n == len(d.members) {
 		d.members = append(d.members, member{})
@@ -161,23 +175,23 @@ func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
 }
 
 // slotOfOtherKey returns the slot for a key that is not spelled like its column, or -1.
-func (d *jsonDecoder) slotOfOtherKey(key string) int {
+func (d *jsonDecoder) slotOfOtherKey(key string) (int, error) {
+	column := d.columnOf(key)
 	slot := -1
-	if column := d.columnOf(key); column >= 0 {
+	if column >= 0 {
 		slot = d.slotsByKey[d.Columns[column].Name]
 	}
-	if _, sampled := d.aliases[key]; sampled || !d.Inferred || d.warnedOfKey {
-		return slot
+	if _, sampled := d.aliases[key]; sampled || !d.Inferred {
+		return slot, nil
 	}
-	switch {
-	case slot >= 0:
+	if column < 0 {
+		return slot, d.extraColumnError(key, "the sample lacks that key", "set sample_rows to 0")
+	}
+	if slot >= 0 && !d.warnedOfKey {
 		d.warnedOfKey = true
 		d.warn(d.ctx, warncode.InputMisread, "folded key", d.path, fmt.Sprintf("key %.80s did not occur in the sample, and is read as column %s; if it is another column, set sample_rows to 0", key, d.slots[slot].Name))
-	case d.selectsAll():
-		d.warnedOfKey = true
-		d.warn(d.ctx, warncode.ColumnIgnored, "extra key", d.path, fmt.Sprintf("key %.80s is not read, because it did not occur in the sample; to read it, set sample_rows to 0", key))
 	}
-	return slot
+	return slot, nil
 }
 
 // consume validates an object, and builds its row.

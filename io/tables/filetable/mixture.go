@@ -197,7 +197,7 @@ func (g *guess) mixtureWarnings(name string, csv *csvFormat) (messages []string)
 		}
 	case value.Text, value.JSON:
 		if cause, remedy := g.mixture.explain(name, g.kind, csv); cause != "" {
-			messages = append(messages, fmt.Sprintf("column %s is read as %v because of %s; %s; to keep text, set all_text", name, g.kind, cause, remedy))
+			messages = append(messages, fmt.Sprintf("column %s is read as %v because of %s; %s; to keep text, set types or all_text", name, g.kind, cause, remedy))
 		}
 	}
 	return messages

@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/hive"
@@ -33,7 +32,8 @@ type reading struct {
 	sample             *sample
 	pattern            string
 	// skips is set by on_error; see skip.go.
-	skips bool
+	skips               bool
+	ignoresExtraColumns bool
 	// doubts has the uncertain guesses that affect this use.
 	doubts []doubt
 	// aliases maps each spelling of a joined name to the column that reads it; see [reading.joinSpellings].
@@ -49,18 +49,25 @@ type reading struct {
 // A slot is a column that is needed.
 type slot struct {
 	value.Field
-	column  int // in the table
-	notNull bool
-	joined  bool // the column also reads other sampled spellings of its name
+	column       int // in the table
+	notNull      bool
+	joined       bool // the column also reads other sampled spellings of its name
+	hasGivenType bool // by the option types
 }
 
 func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, name string, needed []bool) (plan.Input, error) {
 	r, columns := &reading{Table: t, sample: s, pipe: pipe, split: t.Bool("split") || !t.Has("split") && !t.InOrder, unionByName: t.Bool("union_by_name")}, make([]expr.Eval, len(t.Columns))
 	r.skips = service.Skips(t)
+	r.ignoresExtraColumns = t.Bool("ignore_extra_columns")
+	if t.Has("types") && !t.Inferred {
+		t.Fail("types", "option types is for inferred columns, and the table declares them; remove it")
+	}
 	for i, c := range t.Columns {
 		// The event time may use any column, and every query must skip the same rows.
 		if needed[i] || t.NotNull[i] || t.EventTime != nil || r.skips {
-			columns[i], r.slots = plan.RowColumn(0, len(r.slots), c.Type.Kind), append(r.slots, slot{Field: c, column: i, notNull: t.NotNull[i]})
+			_, hasGivenType := s.givenTypes[c.Name]
+			columns[i] = plan.RowColumn(0, len(r.slots), c.Type.Kind)
+			r.slots = append(r.slots, slot{Field: c, column: i, notNull: t.NotNull[i], hasGivenType: hasGivenType})
 		}
 	}
 	r.joinSpellings(needed)
@@ -230,30 +237,31 @@ func (b *rowBuilder) match(names []string) (columns []int, err error) {
 			return nil, fmt.Errorf("%s has no column %q; its columns are %.40q; %s", b.path, s.Name, names[:min(len(names), 30)], remedy)
 		}
 	}
-	if b.selectsAll() {
-		b.warnOfExtraColumn(names, columns)
-	}
-	return columns, nil
+	return columns, b.checkExtraColumns(names, columns)
 }
 
-// warnOfExtraColumn warns of the first name of a file that is not among the given indexes.
-func (b *rowBuilder) warnOfExtraColumn(names []string, columns []int) {
+// checkExtraColumns returns the error, if any, for the first name of a file that is not among the given indexes.
+func (b *rowBuilder) checkExtraColumns(names []string, columns []int) error {
+	if len(b.slots) < len(b.Columns) {
+		return nil
+	}
 	used := make([]bool, len(names)+1)
 	for _, c := range columns {
 		used[c+1] = true
 	}
-	if i := slices.Index(used[1:], false); i >= 0 {
-		remedy := "set union_by_name"
-		if b.unionByName { // the file appeared after the sample
-			remedy = "declare the columns in CREATE TABLE"
-		}
-		b.warn(b.ctx, warncode.ColumnIgnored, "extra column "+names[i], b.path, fmt.Sprintf("column %s is not read, because the first file lacks it; to read it, %s", names[i], remedy))
+	i := slices.Index(used[1:], false)
+	if i < 0 {
+		return nil
 	}
+	remedy := "set union_by_name"
+	if b.unionByName { // the file appeared after the sample
+		remedy = "restart the job"
+	}
+	if err := b.extraColumnError(names[i], "the first file lacks that column", remedy); err != nil {
+		return fmt.Errorf("%s: %w", b.path, err)
+	}
+	return nil
 }
-
-// selectsAll reports whether the query may be SELECT *, whose result must not silently lack a column that was not
-// sampled. A connector cannot tell it from a query that names all columns, so such a column is not an error.
-func (r *reading) selectsAll() bool { return r.Inferred && len(r.slots) == len(r.Columns) }
 
 func (b *rowBuilder) begin() {
 	size := value.SlotBytes(b.firstOrigin() + len(b.origins))
@@ -341,7 +349,7 @@ func (r *reading) invalid(i int, cause error, otherRemedy string) error {
 	case r.slots[i].joined:
 		return fmt.Errorf("%w; the type was inferred only from the files that spell the name %s, so declare the columns in CREATE TABLE%s", cause, r.slots[i].Name, otherRemedy)
 	case r.Inferred:
-		return fmt.Errorf("%w; the type was inferred from a sample, so set sample_rows to 0 to sample all rows, or declare the columns in CREATE TABLE%s", cause, otherRemedy)
+		return fmt.Errorf("%w; the type was inferred from a sample, so set sample_rows to 0 to sample all rows, or give the type in the option types or in CREATE TABLE%s", cause, otherRemedy)
 	}
 	return fmt.Errorf("%w; correct the value, or declare the column with another type, such as text%s", cause, otherRemedy)
 }

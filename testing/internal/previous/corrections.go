@@ -11,4 +11,7 @@ type correction struct {
 }
 
 // corrections applies only if -old is the last release.
-var corrections = []correction{}
+var corrections = []correction{
+	{"values/[a-z]+/infer", differentAnswer, "a marker such as unknown is NULL, and no longer makes its column text"},
+	{"values/dotted-dates/", differentAnswer, "31.01.2024 is inferred as a date, and no longer as text"},
+}

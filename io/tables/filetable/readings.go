@@ -1,0 +1,208 @@
+package filetable
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/sql/value"
+)
+
+// This file chooses the notation of each inferred CSV column. The sample is read in all notations, and a column takes the
+// one that fits all its cells. If two fit, the other columns decide. Otherwise a query that uses the column fails.
+
+// readings holds the sampled cells of a column, apart from markers such as NA.
+type readings struct {
+	kinds [notationCount]value.Kind
+	// example is the first cell that is text in the standard notation.
+	example  string
+	hasComma bool
+	// hasUndottedDate is set if a cell has a slash or a hyphen. Dates with periods always start with the day.
+	hasUndottedDate bool
+	// code is the first cell that may be a number or a code, such as 12E3. hasFloat is set by one that shows the former.
+	code     string
+	hasFloat bool
+}
+
+// widen returns the kind of a column that has values of two kinds.
+func widen(a, b value.Kind) value.Kind {
+	if a == b {
+		return a
+	}
+	g := guess{kind: a}
+	g.add(b)
+	return g.kind
+}
+
+// isMarker reports whether a cell is a usual word for a missing value.
+func isMarker(cell string) bool {
+	cell = strings.Trim(cell, " \t")
+	return slices.ContainsFunc(usualMarkers, func(marker string) bool { return len(marker) == len(cell) && strings.EqualFold(marker, cell) })
+}
+
+// codeWithE matches the numbers that programs do not write, because their exponent is not normalized or lacks its sign.
+var codeWithE = regexp.MustCompile(`^\s*(\d\d+[eE]\d+|\dE\d\d+)\s*$`)
+
+// add adds a cell, given the result of [kindOfText].
+func (r *readings) add(cell string, k value.Kind) {
+	switch {
+	case k == value.Unknown:
+		return
+	case k == value.Text && r.example == "":
+		r.example = strings.Clone(cell)
+	case k == value.Double && !r.hasFloat && codeWithE.MatchString(cell):
+		if r.code == "" {
+			r.code = strings.Clone(cell)
+		}
+	case k == value.Double, k == value.Numeric && strings.Contains(cell, "."):
+		r.hasFloat = true
+	}
+
+	for n := range notationCount {
+		// Only text and numbers with a period can differ between notations.
+		differs := k == value.Text || n == decimalComma && k.IsNumber() && k != value.BigInt
+		switch {
+		case r.kinds[n] == value.Text:
+		case n == standard || !differs:
+			r.kinds[n] = widen(r.kinds[n], k)
+		default:
+			r.kinds[n] = widen(r.kinds[n], n.kindOf(cell))
+			r.hasComma = r.hasComma || strings.ContainsAny(cell, ",\u00a0\u202f")
+			r.hasUndottedDate = r.hasUndottedDate || k == value.Text && strings.ContainsAny(cell[:min(len(cell), 3)], "/-")
+		}
+	}
+}
+
+// merge adds the cells of another file.
+func (r *readings) merge(other *readings) {
+	for n, k := range other.kinds {
+		r.kinds[n] = widen(r.kinds[n], k)
+	}
+	if r.example == "" {
+		r.example = other.example
+	}
+	if r.code == "" {
+		r.code = other.code
+	}
+	r.hasComma = r.hasComma || other.hasComma
+	r.hasUndottedDate = r.hasUndottedDate || other.hasUndottedDate
+	r.hasFloat = r.hasFloat || other.hasFloat
+}
+
+// provenNumbers returns the only notation in which the cells are numbers, or standard. Periods alone do not show
+// thousands, because 192.168.100.200 is not a number.
+func (r *readings) provenNumbers() notation {
+	point, comma := r.kinds[decimalPoint].IsNumber(), r.kinds[decimalComma].IsNumber()
+	switch {
+	case point && !comma:
+		return decimalPoint
+	case comma && !point && r.hasComma:
+		return decimalComma
+	}
+	return standard
+}
+
+// provenDates returns the only notation in which the cells are dates, or standard.
+func (r *readings) provenDates() notation {
+	days, months := r.kinds[dayFirst].IsTime(), r.kinds[monthFirst].IsTime()
+	switch {
+	case r.kinds[standard] != value.Text:
+	case days && (!months || !r.hasUndottedDate):
+		return dayFirst
+	case months && !days:
+		return monthFirst
+	}
+	return standard
+}
+
+// consensus returns the notation that some columns prove and none contradicts, or standard.
+func consensus(columns []*guess, proven func(*readings) notation) (agreed notation) {
+	for _, g := range columns {
+		switch n := proven(&g.readings); {
+		case n == standard:
+		case agreed != standard && n != agreed:
+			return standard
+		default:
+			agreed = n
+		}
+	}
+	return agreed
+}
+
+// notations has the notations that a table specifies, and those that its columns show.
+type notations struct{ declaredNumbers, declaredDates, numbers, dates notation }
+
+// choose returns the notation of a column. If the sample allows two readings, it also returns a question for the user.
+func (r *readings) choose(all notations) (n notation, question string) {
+	isText := r.kinds[standard] == value.Text
+	switch {
+	case r.kinds[decimalPoint].IsNumber() || r.kinds[decimalComma].IsNumber():
+		if all.declaredNumbers != standard {
+			return all.declaredNumbers, ""
+		}
+		if proven := r.provenNumbers(); isText && proven != standard {
+			return proven, ""
+		}
+		if all.numbers == decimalComma && r.kinds[decimalComma].IsNumber() && (!isText || r.hasComma) {
+			return decimalComma, ""
+		}
+		if !isText || !r.hasComma {
+			return standard, ""
+		}
+		if all.numbers == decimalPoint || !strings.Contains(r.example, ",") {
+			return decimalPoint, ""
+		}
+		return standard, fmt.Sprintf("the comma in %.40q may separate decimals or thousands; set decimal to ',' for the first, or to '.' for the second", r.example)
+
+	case r.kinds[dayFirst].IsTime() || r.kinds[monthFirst].IsTime():
+		for _, n := range []notation{all.declaredDates, r.provenDates()} {
+			if n != standard || !isText {
+				return n, ""
+			}
+		}
+		if all.dates != standard {
+			return all.dates, ""
+		}
+		if r.kinds[eitherFirst].IsTime() {
+			return eitherFirst, ""
+		}
+		return standard, fmt.Sprintf("%.40q may start with the day or the month; set date_order to 'dmy' or 'mdy'", r.example)
+	}
+	return standard, ""
+}
+
+// A csvColumn has the decisions about an inferred column.
+type csvColumn struct {
+	notation notation
+	// question, if set, describes two readings and the option that selects one. A query must not use the column.
+	question string
+}
+
+// resolve sets the notations and the kinds of the sampled columns. It keeps the kinds for which isFixed reports true.
+func (c *csvFormat) resolve(columns []*guess, isFixed func(name string) bool) {
+	all := notations{
+		declaredNumbers: c.numbers, declaredDates: c.dates,
+		numbers: consensus(columns, (*readings).provenNumbers), dates: consensus(columns, (*readings).provenDates),
+	}
+	c.inferred = map[string]csvColumn{}
+	for _, g := range columns {
+		r := &g.readings
+		n, question := r.choose(all)
+		k := r.kinds[n]
+		if isFixed(g.name) {
+			// Text needs no notation, so only another type leaves the question open.
+			if g.kind == value.Text {
+				question = ""
+			}
+		} else if r.code != "" && !r.hasFloat && k == value.Double {
+			question = fmt.Sprintf("%.40q may be a code or have an exponent; set types to '%s double precision' for a number", r.code, g.name)
+		} else if k != value.Unknown {
+			g.kind = k
+		}
+		if question != "" {
+			question = fmt.Sprintf("column %s: %s; to read it as text, set types to '%[1]s text'", g.name, question)
+		}
+		c.inferred[g.name] = csvColumn{notation: n, question: question}
+	}
+}

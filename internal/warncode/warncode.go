@@ -47,9 +47,6 @@ var (
 	ValueMissing = warning.Define("value-missing", warning.Changed,
 		"The input lacks a field or column, so its value is NULL, zero or a placeholder.",
 		"Correct the name, declare the field as optional, or make the producer send it.")
-	ColumnIgnored = warning.Define("column-ignored", warning.Changed,
-		"The values of a column are discarded, because the table lacks that column.",
-		"Add the column to the table, or remove it from the rows.")
 	LineSplit = warning.Define("line-split", warning.Changed,
 		"A writer has continued the last line of a followed file that `Follow.AssumeComplete` declared complete.",
 		"If the writer pauses within lines, do not set `Follow.AssumeComplete`, or `assume_complete` in SQL.")

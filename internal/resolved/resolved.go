@@ -89,7 +89,7 @@ type Record struct {
 	Schemas []Schema
 	// PlanVersion is the lowest version of any transform that has one, or 0.
 	PlanVersion int
-	// Names includes the names of all sources, if the runner has them.
+	// Names includes the names of all sources. It is nil if they are unknown, and empty if no source has stored state.
 	Names []string
 }
 

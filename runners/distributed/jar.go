@@ -106,6 +106,6 @@ func (j *job) warnOfJarLimits() {
 	}
 	logLimitsOfRestores(logger)
 	if len(j.inferred) > 0 && j.runner.Savepoint == "" {
-		logger.Warn("the jar has the current columns of its database tables", "to do", "to upgrade a job after a migration, add -restore and a savepoint of the job, which has the former columns")
+		logger.Warn("the jar has the current columns of the tables that the script does not declare", "to do", "to upgrade a job after those have changed, add -restore and a savepoint of the job, which has the former columns")
 	}
 }

@@ -176,6 +176,9 @@ func (d *distributedDriver) storedSchemas(ctx context.Context) (resolved.Record,
 	r.Savepoint = cmp.Or(*d.Restore, r.Savepoint)
 
 	// A savepoint may be unreadable here, so no job counts as new: its plan version could not be found again.
+	if r.Savepoint == "" && r.Launch == nil {
+		return resolved.Record{Names: []string{}}, nil
+	}
 	schemas, err := r.StoredSchemas(ctx)
 	return resolved.Record{Schemas: schemas}, err
 }

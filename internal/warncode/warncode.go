@@ -25,9 +25,6 @@ var (
 	SessionLost = warning.Define("session-lost", warning.Lost,
 		"An MQTT broker no longer has the job's session, so the messages since the last connection are missing.",
 		"Send the messages again. Keep the client ID, and make the broker store sessions for longer than the job may be down.")
-	MessageIDReused = warning.Define("message-id-reused", warning.Lost,
-		"A message is not processed, because an earlier one had the same ID and different content.",
-		"Make the sender use a new ID for each message, and send the message again.")
 	RowSkipped = warning.Define("row-skipped", warning.Lost,
 		"A table with `on_error = 'skip'` has skipped an invalid message or row.",
 		"Correct the producer or the table's columns, and send the row again.")

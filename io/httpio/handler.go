@@ -178,9 +178,13 @@ func (e *Endpoint) parseRequest(q *requestBuffers, r *http.Request, body []byte,
 	if idField != "" && !setIDsFromField(q.messages, idField) && o.IDField != "" {
 		return "", newRejection(http.StatusBadRequest, "each event needs the field %q, with a number or a string of 1 to %d bytes; no event was stored", idField, maxIDBytes)
 	}
-	if e.expectsIDs && len(q.messages) > 0 && q.messages[0].ID == "" {
+	lacksID := len(q.messages) > 0 && q.messages[0].ID == ""
+	if lacksID && o.IDHeader != "" {
+		return "", newRejection(http.StatusBadRequest, "the request needs the header %s, which identifies its retries; no event was stored", o.IDHeader)
+	}
+	if lacksID && e.expectsIDs { // other services sign as a known provider does, without its ID
 		if ctx := e.jobCtx.Load(); ctx != nil {
-			warncode.MessageIDMissing.Report(*ctx, o.Inbox.Name).Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "make the sender set an ID, or correct IDHeader")
+			warncode.MessageIDMissing.Report(*ctx, o.Inbox.Name).Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "set IDHeader or IDField to the ID that this sender uses")
 		}
 	}
 	if len(q.messages) > 0 && q.messages[0].ID != id { // the events have their own IDs

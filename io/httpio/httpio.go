@@ -46,18 +46,19 @@ type Options struct {
 	// Authenticated declares that your own server has authenticated each request. It cannot be used with Listen.
 	Authenticated bool
 
-	// IDHeader names the header that identifies a request, so that a retry is not counted twice. The default is
-	// Idempotency-Key, or else Webhook-Id or Svix-Id.
+	// IDHeader names the header that identifies a request, so that a retry is not counted twice. A request without it
+	// is rejected. By default, Idempotency-Key, or else Webhook-Id or Svix-Id, is used if present.
 	IDHeader string
 	// IDField names the JSON field that identifies each event, such as "id" or "meta.event_id". It replaces IDHeader,
 	// and a request is rejected if an event lacks the field. The Signature of GitHub, Shopify, Standard Webhooks or
 	// Stripe selects that provider's ID and, as the only credential, makes Inbox.DeduplicateFor default to four days.
 	// Without such a Signature, IDHeader or IDField, the job reports its guarantee as at least once.
 	IDField string
-	// RejectReusedIDs responds with 422 if an ID was used for a different body; see [inbox.Receiver.RejectReusedIDs].
+	// RejectReusedIDs responds with 422 if an ID was used for a different body. That is the default, except with
+	// Inbox.SkipReusedIDs, which the Signature of Stripe implies as the only credential.
 	//
-	// IDs then take twice the memory. A reused ID can still get 202 if the two requests overlap or reach different Kafka
-	// workers, or while a restarted job rereads its IDs.
+	// If the two requests overlap or reach different Kafka workers, or while a restarted job rereads its IDs, both get 202.
+	// Without Inbox.SkipReusedIDs, both are then processed.
 	RejectReusedIDs bool
 	// Headers lists the request headers to copy into the attributes of each message. They are stored in the inbox.
 	Headers []string
@@ -108,13 +109,17 @@ func Source(o Options) *Endpoint {
 	e := &Endpoint{opts: o, largeRequestSlots: make(chan struct{}, 4)}
 	budget := max(64<<20, o.MaxBodyBytes)
 	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
-	receiver := inbox.Receiver{Listen: e.listen, RejectReusedIDs: o.RejectReusedIDs, MaxAhead: time.Minute, Err: o.validate()}
+	receiver := inbox.Receiver{Listen: e.listen, MaxAhead: time.Minute, Err: o.validate()}
 	hasProvider := o.Signature.idHeader != "" || o.Signature.idField != ""
 	if e.expectsIDs = hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS); e.expectsIDs {
 		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, 4*24*time.Hour) // providers repeat an event for three days
+		if o.Signature.idField != "" && !o.RejectReusedIDs {
+			o.Inbox.SkipReusedIDs = true // Stripe's retries have other values in pending_webhooks
+		}
 	} else if e.expectsIDs = o.IDHeader != "" || o.IDField != ""; !e.expectsIDs {
 		receiver.Duplicates = "a retried request without an ID is processed again; set IDHeader or IDField in httpio.Options"
 	}
+	receiver.RejectReusedIDs = o.RejectReusedIDs || !o.Inbox.SkipReusedIDs
 	e.Inbox = inbox.New(o.Inbox, receiver)
 	e.acceptScriptedRequests()
 	return e

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog/locallog"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/httpio"
+	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -148,18 +149,26 @@ func TestTheGuaranteeIsAtLeastOnceWithoutIDs(t *testing.T) {
 	}
 }
 
-func TestAMissingIDHeaderIsLoggedOnce(t *testing.T) {
-	e, logged := attach(t, httpio.Options{IDHeader: "X-Id"})
-	wantResponse(t, e, newPost("1"), 202, "1")
-	wantResponse(t, e, newPost("1"), 202, "1")
+func TestARequestWithoutTheDeclaredHeaderIsRejected(t *testing.T) {
+	e, _ := attach(t, httpio.Options{IDHeader: "X-Id"})
+	wantResponse(t, e, newPost("1"), 400, "needs the header X-Id")
+	wantResponse(t, e, newPost("1", "X-Id", "a"), 202, "1")
+	got, _ := readAll(t, e)
+	wantData(t, got, "1")
+}
+
+func TestASignedRequestWithoutTheProvidersIDIsLoggedOnce(t *testing.T) {
+	e, logged := attach(t, httpio.Options{Signature: httpio.BodyHMAC("X-Hub-Signature-256", "secret")})
+	wantResponse(t, e, newPost("1", "X-Hub-Signature-256", sign("1")), 202, "1")
+	wantResponse(t, e, newPost("1", "X-Hub-Signature-256", sign("1")), 202, "1")
 	if strings.Count(logged.String(), "has no ID") != 1 {
 		t.Errorf("the log is %q", logged)
 	}
 }
 
-func TestAReusedKeyIsCountedAndLoggedOrRejected(t *testing.T) {
-	for reject, status := range map[bool]int{false: 202, true: 422} {
-		e, logged := attach(t, httpio.Options{RejectReusedIDs: reject})
+func TestAReusedKeyIsRejectedUnlessItMarksARetry(t *testing.T) {
+	for skip, status := range map[bool]int{false: 422, true: 202} {
+		e, _ := attach(t, httpio.Options{Inbox: inbox.Options{SkipReusedIDs: skip}})
 		var p model.Pipeline
 		message.Read(&p, e, message.Options[int]{})
 		wantResponse(t, e, newPost("1", "Idempotency-Key", "k"), 202, "")
@@ -167,10 +176,21 @@ func TestAReusedKeyIsCountedAndLoggedOrRejected(t *testing.T) {
 		wantResponse(t, e, newPost("1", "Idempotency-Key", "k"), 202, "")
 		wantResponse(t, e, newPost("2", "Idempotency-Key", "new"), 202, "")
 		got, _ := readAll(t, e)
-		if len(got) != 2 || p.Metrics()[0].Value.Load() != 1 || !strings.Contains(logged.String(), `total=1 code=message-id-reused`) || !strings.Contains(logged.String(), `id="/events k"`) {
-			t.Errorf("reject %v: %d events, %d counted, and the log %q", reject, len(got), p.Metrics()[0].Value.Load(), logged)
+		if counted := p.Metrics()[0].Value.Load(); len(got) != 2 || counted != 1 {
+			t.Errorf("skip %v: %d events, and %d reused IDs; want 2 and 1", skip, len(got), counted)
 		}
 	}
+}
+
+func TestARetryOfStripeMayHaveAnotherBody(t *testing.T) {
+	e, _ := attach(t, httpio.Options{Signature: httpio.Stripe("secret")})
+	const first, retry = `{"id":"evt_1","pending_webhooks":2}`, `{"id":"evt_1","pending_webhooks":1}`
+	for _, body := range []string{first, retry} {
+		at := fmt.Sprint(time.Now().Unix())
+		wantResponse(t, e, newPost(body, "Stripe-Signature", "t="+at+",v1="+sign(at+"."+body)), 202, "1")
+	}
+	got, _ := readAll(t, e)
+	wantData(t, got, first)
 }
 
 func TestACloudEventFromTheFutureDoesNotAdvanceTheWatermark(t *testing.T) {

@@ -99,3 +99,19 @@ func TestAReusedIDIsRejectedAfterARestart(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAQueuesMessageWithAReusedIDIsProcessedOnce(t *testing.T) {
+	s, c := newService(t), direct.Checkpoints{Dir: t.TempDir()}
+	reused := message.Message{ID: "a", Data: []byte("other")}
+	j := s.start(c)
+	j.send("a")
+	must(t, j.in.Append(t.Context(), reused))
+	j.commits("a other")
+	j.crash()
+
+	j = s.start(c)
+	j.send("a")
+	must(t, j.in.Append(t.Context(), reused))
+	j.send("z")
+	j.commits("a other z")
+}

@@ -2,7 +2,7 @@
 // acknowledgements, and for senders that call the program. The connectors httpio, mqttio and pubsubio are built on it.
 //
 // [Inbox.Append] writes messages to a durable log, and returns once they are synced. Only then does the caller
-// acknowledge them to their sender. The pipeline reads the log, skips messages whose ID it has seen, and trims the
+// acknowledge them to their sender. The pipeline reads the log, skips messages that it has seen, and trims the
 // log after checkpoints. On the direct runner, the log is in the state directory, and checkpoints contain its unread
 // messages. On the Kafka runner, the log is a topic. Portable runners such as Flink reject a pipeline with an inbox.
 //
@@ -18,7 +18,6 @@ import (
 	"maps"
 	"regexp"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,7 +25,6 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/internal/util/outage"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/metric"
@@ -41,6 +39,9 @@ type Options struct {
 	// between two messages is, it ages the IDs by at most a tenth of this period, so that IDs do not expire during
 	// downtime. Each ID takes about 100 bytes of memory.
 	DeduplicateFor time.Duration
+	// SkipReusedIDs treats a message as a retry if an earlier one had the same ID, even if their payloads differ. Set it
+	// if senders change a field, such as the time of sending, when they retry.
+	SkipReusedIDs bool
 	// MaxBytes limits the total size of the messages whose processing is not yet covered by a completed checkpoint. At
 	// the limit, Append blocks. The limit should exceed the input that arrives in three checkpoint intervals. 0 means 1
 	// GiB. The Kafka runner has no limit.
@@ -87,8 +88,7 @@ type Inbox struct {
 type attachedLog struct {
 	msglog.Log
 	acceptsMessages bool
-	jobCtx          context.Context // receives data warnings
-	scannedOffset   atomic.Int64    // readers have added the IDs before this offset to knownIDs
+	scannedOffset   atomic.Int64 // readers have added the IDs before this offset to knownIDs
 	mu              sync.Mutex
 	knownIDs        recentIDs // with RejectReusedIDs, the IDs that this process has appended or found in the log at its start
 }
@@ -105,14 +105,10 @@ func (l *attachedLog) isReused(entryID string) bool {
 	return l.knownIDs.isReused(splitEntryID(entryID))
 }
 
-// reportReusedID counts an entry whose ID was reused.
-func (in *Inbox) reportReusedID(log *attachedLog, e *msglog.Entry) {
+func (in *Inbox) countReusedID() {
 	if c := in.reusedIDs.Load(); c != nil {
 		c.Inc()
 	}
-	id, _ := splitEntryID(e.ID)
-	warncode.MessageIDReused.Report(log.jobCtx, in.opts.Name, id).Warn("a message is not processed, because an earlier one had the same ID and different content", "inbox", in.opts.Name,
-		"id", strings.TrimPrefix(id[1:], "0/"), "to do", "unless this is a retry, make the sender use a new ID for each message")
 }
 
 // New returns an inbox. It does no I/O.
@@ -151,8 +147,8 @@ var (
 // Append stores messages durably, and does not retain them. It waits while the inbox is full or unavailable, until
 // ctx is done. Concurrent calls share syncs; a single caller should pass many messages at once.
 //
-// The pipeline skips a message if an earlier one had the same non-empty ID. A zero Time means the current time. After
-// an error, some of the messages may have been stored, and none may be acknowledged.
+// The pipeline skips a message if an earlier one had the same non-empty ID and payload. A zero Time means the current
+// time. After an error, some of the messages may have been stored, and none may be acknowledged.
 func (in *Inbox) Append(ctx context.Context, messages ...message.Message) error {
 	for {
 		err := in.TryAppend(ctx, "", messages)
@@ -184,8 +180,8 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	}()
 	entries := entriesOf(batchID, messages, model.TimestampOf(arrived))
 	for i := range entries {
-		if e := &entries[i]; in.receiver.RejectReusedIDs && log.isReused(e.ID) {
-			in.reportReusedID(log, e)
+		if in.receiver.RejectReusedIDs && log.isReused(entries[i].ID) {
+			in.countReusedID()
 			return ErrReusedID
 		}
 	}

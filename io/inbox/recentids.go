@@ -18,11 +18,32 @@ import (
 // redelivers its unacknowledged messages however long the downtime was.
 type recentIDs struct {
 	retention       time.Duration
+	identity        identity
+	hasOldEntries   bool // an entry of a version without checksums was added
 	counts          map[idHash]idCount
 	queue           []recentID // oldest first
 	elapsed         time.Duration
 	latestEntryTime model.Timestamp // the maximum, because entries come from workers whose clocks differ
 	behindSince     model.Timestamp // time of the first entry since latestEntryTime last changed, or 0
+}
+
+func newRecentIDs(retention time.Duration, identity identity) recentIDs {
+	return recentIDs{retention: retention, identity: identity, counts: map[idHash]idCount{}}
+}
+
+// An identity defines which entries are duplicates of each other.
+type identity uint8
+
+const (
+	byID identity = iota
+	byIDAndPayloads
+)
+
+func (o Options) identity() identity {
+	if o.SkipReusedIDs {
+		return byID
+	}
+	return byIDAndPayloads
 }
 
 // An idHash is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
@@ -49,8 +70,8 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate, reused bool) {
 		return false, false
 	}
 	id, checksum := splitEntryID(e.ID)
-	if index, batch, _ := strings.Cut(id, "/"); id[0] == 'b' && index != "b0" && s.isReused("b0/"+batch, checksum) {
-		return true, false // skips the whole batch, which may be longer than the original; its first entry was reported
+	if s.identity == byID && s.continuesReusedBatch(id, checksum) {
+		return true, false // skips the whole batch, which may be longer than the original; its first entry was counted
 	}
 	switch {
 	case len(s.queue) == 0 || e.Time >= s.latestEntryTime:
@@ -70,12 +91,32 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate, reused bool) {
 		}
 		s.queue = s.queue[1:]
 	}
-	d := hashID(id)
+	s.hasOldEntries = s.hasOldEntries || checksum == 0
+	d := s.keyOf(e.ID)
 	s.queue = append(s.queue, recentID{d, e.Offset, s.elapsed})
 	c := s.counts[d]
 	s.counts[d] = idCount{c.n + 1, cmp.Or(c.checksum, checksum)}
 	dividedDifferently := c.checksum == 0 && e.ID[0] == 'C' // see batchIDPrefix
 	return c.n > 0 && !dividedDifferently, c.differsFrom(checksum)
+}
+
+// keyOf returns the key in counts that an entry shares with its duplicates.
+func (s *recentIDs) keyOf(entryID string) idHash {
+	id, checksum := splitEntryID(entryID)
+	if s.identity == byID || checksum == 0 {
+		return hashID(id)
+	}
+	if s.hasOldEntries {
+		if c := s.counts[hashID(id)]; c.n > 0 && !c.differsFrom(checksum) {
+			return hashID(id)
+		}
+	}
+	return hashID("c" + entryID[1:]) // the case of the first letter depends on attributes, which a retry may change
+}
+
+func (s *recentIDs) continuesReusedBatch(id string, checksum uint32) bool {
+	index, batch, _ := strings.Cut(id, "/")
+	return id[0] == 'b' && index != "b0" && s.isReused("b0/"+batch, checksum)
 }
 
 func (c idCount) differsFrom(checksum uint32) bool {

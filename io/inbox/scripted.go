@@ -2,6 +2,7 @@ package inbox
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/io/message"
@@ -24,7 +25,10 @@ func parseOneMessage(r *scripted.Record) (string, []message.Message, error) {
 
 // openScripted returns a reader of a test's records, which skips duplicates as the reader of a log does.
 func (in *Inbox) openScripted(feed *scripted.Feed, split source.Split) (source.Reader[message.Message], error) {
-	ids := &recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}
+	ids := new(newRecentIDs(in.opts.DeduplicateFor, in.opts.identity()))
+	if in.receiver.RejectReusedIDs {
+		ids.identity = byID
+	}
 	next := 0
 	return scripted.Open(feed, split, func(_ context.Context, p *scripted.Partition, offset int, emit func(*message.Message, model.Timestamp)) error {
 		for ; next < offset; next++ { // after a restart, the earlier records restore the IDs
@@ -43,7 +47,11 @@ func (in *Inbox) emitScripted(r *scripted.Record, ids *recentIDs, emit func(*mes
 		return err
 	}
 	for _, e := range entriesOf(batchID, messages, r.Time) {
-		if duplicate, _ := ids.add(&e); duplicate {
+		duplicate, reused := ids.add(&e)
+		if reused && in.receiver.RejectReusedIDs {
+			return fmt.Errorf("the inbox rejects this record, so it never reaches the job: %w", ErrReusedID)
+		}
+		if duplicate {
 			continue
 		}
 		for decoder := (messageDecoder{rest: e.Data}); len(decoder.rest) > 0; {

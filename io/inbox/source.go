@@ -136,8 +136,8 @@ func (runnerFacade) ReadSideEffects() string { return "" }
 
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
 	in, stop := r.inbox, func() {}
-	known := recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}
-	if !in.attached.CompareAndSwap(nil, &attachedLog{Log: log, acceptsMessages: receive, jobCtx: ctx, knownIDs: known}) {
+	known := newRecentIDs(in.opts.DeduplicateFor, byID)
+	if !in.attached.CompareAndSwap(nil, &attachedLog{Log: log, acceptsMessages: receive, knownIDs: known}) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
 	}
 	if receive && in.receiver.Listen != nil {
@@ -183,7 +183,7 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, initialEndOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: recentIDs{retention: in.opts.DeduplicateFor, counts: map[idHash]idCount{}}}
+	r := &reader{inbox: in, log: log, cursor: cursor, position: p, endOffset: end, initialEndOffset: end, pollInterval: 10 * time.Millisecond, recentIDs: newRecentIDs(in.opts.DeduplicateFor, in.opts.identity())}
 	if _, isLocal := log.Log.(localLog); !isLocal {
 		r.remoteEnd = newEndWatch(ctx, log, in.now, endSighting{end, requestedAt})
 	}
@@ -288,7 +288,7 @@ func (r *reader) beginLogEntry(e *msglog.Entry) error {
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
 	if e.Offset < r.position.Next || duplicate && r.position.emitted == 0 {
 		if reused && e.Offset >= r.position.Next {
-			r.inbox.reportReusedID(r.log, e)
+			r.inbox.countReusedID()
 		}
 		return nil
 	}

@@ -28,7 +28,7 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["http"] = &script.Connector{
 			Name: "http", Read: read, Write: write, Secrets: []string{"url", "token"},
-			Options: service.Options("listen", "id_field", "id_header", "tls_cert", "lenient_columns"),
+			Options: service.Options("listen", "id_field", "id_header", "skip_reused_ids", "tls_cert", "lenient_columns"),
 		}
 	}
 }
@@ -43,7 +43,8 @@ func tokenOf(t *script.Table) string {
 
 func read(p *model.Pipeline, t *script.Table, name string, _ []bool) (plan.Input, error) {
 	o := httpio.Options{
-		Inbox: inbox.Options{Name: service.StorageName(t)}, Listen: t.Required("listen"), Token: tokenOf(t),
+		Inbox:  inbox.Options{Name: service.StorageName(t), SkipReusedIDs: t.Bool("skip_reused_ids")},
+		Listen: t.Required("listen"), Token: tokenOf(t),
 		IDField: t.Text("id_field", ""), IDHeader: t.Text("id_header", ""),
 	}
 	if host, _, err := net.SplitHostPort(o.Listen); err != nil {

@@ -16,6 +16,9 @@ import (
 // Acknowledges implements source.Acknowledging. It reports whether the source commits consumer group offsets.
 func (s *topicSource) Acknowledges() bool { return s.Group != "" }
 
+// StartsAtAcknowledged reports whether a job without state skips the records that an earlier job has acknowledged.
+func (s *topicSource) StartsAtAcknowledged() bool { return s.Start.at == atCommitted }
+
 // Replayable implements source.Replayable. Records can be read again, because committing an offset does not delete
 // them.
 func (*topicSource) Replayable() bool { return true }

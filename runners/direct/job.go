@@ -176,6 +176,11 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	}
 	j.setCurrentAttempt(nil, runners.Report{State: runners.Starting, Endless: diagnostics.HasUnboundedSource(p)})
 	host := env.HostFromContext(ctx, scheduler.DefaultStepLimits())
+	if j.cfg.Checkpoints.Dir == "" && host.Driver == nil { // a simulation has no senders
+		if err := refuseLossyAcknowledgements(p); err != nil {
+			return err
+		}
+	}
 	if j.jobState, err = checkpointer.Open(ctx, j.cfg.checkpointerConfig(pl, host)); err != nil {
 		return err
 	}

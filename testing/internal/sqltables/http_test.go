@@ -88,6 +88,13 @@ func TestEventsAreReceivedAndWindowsArePosted(t *testing.T) {
 	job.Await(`{"minute":"2026-01-01T12:00:00","n":2}`, posted)
 }
 
+func TestWithoutAStateDirectoryEventsMayOnlyBePrinted(t *testing.T) {
+	const events = "CREATE TABLE events (n int) WITH (connector = 'http', listen = '127.0.0.1:0');"
+	out := "CREATE TABLE out (n int) WITH (connector = 'file', format = 'csv', path = '" + t.TempDir() + "/out');"
+	sqljob.Start(t, events+out+"INSERT INTO out SELECT n FROM events").Fails("a failure would lose messages", "set -state-dir")
+	sqljob.Start(t, events+"SELECT n FROM events", "-log-level", "info").Address("accepting events")
+}
+
 func TestARejectedPostFailsOrIsSkipped(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.Error(w, "bad "+r.URL.Path, http.StatusBadRequest) }))
 	defer server.Close()

@@ -70,6 +70,7 @@ type Options struct {
 	CheckpointFailures  int           // consecutive failures to tolerate
 	CheckpointRetain    int           // 0 means 2
 	CheckpointStorage   string        // URL of an object store for checkpoints
+	CommitBeforeUpload  bool
 	CommitAfterUpload   bool
 	Restore             string // savepoint, state directory or URL to start from
 	Restart             restart.Strategy
@@ -157,7 +158,7 @@ func (o *Options) commonOptions() cli.Options {
 		StateDir: &o.StateDir, StateMemory: &o.StateMemory, Restore: &o.Restore, Restart: &o.Restart,
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
-		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
+		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
 	}

@@ -68,7 +68,9 @@ type Options struct {
 	// CheckpointStorage is the URL of an object store to which checkpoints are uploaded, so that they survive the loss of
 	// the machine. The program must import a driver; see docs/operations/checkpoint-storage.md.
 	CheckpointStorage string
-	// CommitAfterUpload makes sinks commit only output whose checkpoint has been uploaded.
+	// CommitBeforeUpload lets sinks commit output whose checkpoint has not been uploaded. A failover repeats that output.
+	CommitBeforeUpload bool
+	// CommitAfterUpload requires that sinks wait for uploads: it overrides CommitBeforeUpload, and needs CheckpointStorage.
 	CommitAfterUpload bool
 	// Restore is a savepoint, a checkpoint or a state directory to start from. It is copied to StateDir, which must have
 	// no state. It may also be the URL of checkpoint storage, which selects the newest checkpoint there unless it ends in
@@ -112,7 +114,7 @@ func (o *Options) commonOptions() cli.Options {
 		StateDir: &o.StateDir, StateMemory: &o.StateMemory, Restore: &o.Restore, Restart: &o.Restart,
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
-		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
+		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
 	}

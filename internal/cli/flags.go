@@ -56,7 +56,7 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
-	fs.BoolVar(o.CommitAfterUpload, "commit-after-upload", *o.CommitAfterUpload, "commit output only after its checkpoint is uploaded")
+	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", o.setCommitOrder)
 	listFlag(fs, o.Rebuild, "rebuild", "comma-separated `names` of transforms whose results are computed again from their tables, for changes that are not detected")
 	fs.BoolVar(o.ForbidRebuild, "forbid-rebuild", *o.ForbidRebuild, "refuse to start if results would have to be computed again from tables")
 	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of consumers of tables that start without a rebuild, although their results may be wrong")
@@ -206,4 +206,10 @@ func flagName(arg string) string {
 	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(rest, "-"), "=")
 	return name
+}
+
+func (o Options) setCommitOrder(text string) error {
+	isAfter, err := strconv.ParseBool(text)
+	*o.CommitAfterUpload, *o.CommitBeforeUpload = isAfter, !isAfter
+	return err
 }

@@ -66,7 +66,8 @@ type Options struct {
 	Parallelism, SourceBatch, CheckpointFailures, CheckpointRetain, QuarantineAfter *int
 	ProgressEvery, StopTimeout, CheckpointEvery, CheckpointPause, CheckpointTimeout *time.Duration
 	Status, StateDir, Restore, CheckpointStorage, QuarantineDir                     *string
-	CommitAfterUpload, AllowDroppedState, AllowChangedIO                            *bool
+	CommitAfterUpload, CommitBeforeUpload                                           *bool
+	AllowDroppedState, AllowChangedIO                                               *bool
 	AllowRepeatedOutput, ForbidRebuild, WithholdPartial                             *bool
 	Rebuild, AllowPartial                                                           *string
 
@@ -86,7 +87,7 @@ func NewOptions() Options {
 		ProgressEvery: new(10 * time.Second), StopTimeout: new(time.Duration),
 		CheckpointEvery: new(time.Duration), CheckpointPause: new(time.Duration), CheckpointTimeout: new(time.Duration),
 		Status: new(string), StateDir: new(string), Restore: new(string), CheckpointStorage: new(string), QuarantineDir: new(string),
-		CommitAfterUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
+		CommitAfterUpload: new(bool), CommitBeforeUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
 		Rebuild: new(string), AllowPartial: new(string),
 		Progress: new(func(runners.Report)), Logger: new(*slog.Logger), Stop: new(<-chan struct{}), StatusAccess: new(status.Access),
 		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug),
@@ -108,7 +109,7 @@ func (o Options) Runner() direct.Runner {
 		Checkpoints: direct.Checkpoints{
 			Dir: *o.StateDir, Every: *o.CheckpointEvery, MinPause: *o.CheckpointPause, Timeout: *o.CheckpointTimeout,
 			Tolerate: *o.CheckpointFailures, Retain: *o.CheckpointRetain, Restore: *o.Restore, Memory: *o.StateMemory,
-			Storage: *o.CheckpointStorage, CommitAfterUpload: *o.CommitAfterUpload,
+			Storage: *o.CheckpointStorage, CommitAfterUpload: *o.CommitAfterUpload, CommitBeforeUpload: *o.CommitBeforeUpload,
 			AllowDropped: *o.AllowDroppedState, AllowChangedIO: *o.AllowChangedIO, AllowRepeatedOutput: *o.AllowRepeatedOutput,
 			Rebuild: *o.Rebuild, AllowPartial: *o.AllowPartial, ForbidRebuild: *o.ForbidRebuild, WithholdPartial: *o.WithholdPartial,
 		},

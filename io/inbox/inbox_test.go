@@ -252,14 +252,25 @@ func TestAFullInboxAppliesBackpressureUntilACheckpoint(t *testing.T) {
 }
 
 func TestAnInboxInMemoryIsNotLimitedByCheckpoints(t *testing.T) {
-	s := newService(t)
-	s.opts.MaxBytes = 1
-	j := s.start(direct.Checkpoints{})
-	for _, word := range strings.Fields("a b a c") {
+	var p model.Pipeline
+	in := inbox.New(inbox.Options{Name: "words", MaxBytes: 1}, inbox.Receiver{})
+	transforms.ForEach(transforms.Read(&p, in), func(message.Message) {})
+	ctx, cancel := context.WithCancel(t.Context())
+	j := job{newService(t), direct.Runner{Logger: quiet}.Start(ctx, &p), in, cancel}
+	t.Cleanup(j.crash)
+
+	for word := range strings.FieldsSeq("a b a c") {
 		j.send(word)
 	}
 	if g := j.Report().Guarantees; len(g) != 1 || g[0].Level != runners.AtMostOnce {
 		t.Errorf("the guarantees are %v", g)
+	}
+}
+
+func TestAnInboxInMemoryMayNotFeedASink(t *testing.T) {
+	_, err := newService(t).start(direct.Checkpoints{}).Wait()
+	if err == nil || !strings.Contains(err.Error(), "set -state-dir") {
+		t.Errorf("got %v, want a refusal that names the flag", err)
 	}
 }
 

@@ -120,6 +120,7 @@ func TestSourcesAreAcknowledgedOnlyUpToTheUploadedCheckpoint(t *testing.T) {
 		}}
 		r, out := checkpointingRunner(vfs.NewMem()), &book{}
 		r.Logger, r.Checkpoints.Storage = newCapturingLogger().Logger, "outage://"+dir
+		r.Checkpoints.CommitBeforeUpload = true
 		job := r.Start(t.Context(), src.to(out))
 		time.Sleep(3500 * time.Millisecond)
 		store.down.Store(true)

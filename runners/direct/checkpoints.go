@@ -64,16 +64,17 @@ type Checkpoints struct {
 	// restore fails instead of falling back to an older checkpoint.
 	Restore string
 	// Storage is an object store URL, as accepted by package objectstore. The job uploads each durable checkpoint
-	// there, to survive the loss of the machine. Uploads are asynchronous and never delay or fail a checkpoint. The
-	// URL must not be shared with another state directory; Retain applies to it too. On exit, the job waits up to a
-	// minute for its last upload.
+	// there, to survive the loss of the machine. Sinks commit only after the upload, so results are exactly-once even
+	// then. A checkpoint that is not uploaded within Timeout fails. The URL must not be shared with another state
+	// directory; Retain applies to it too. On exit, the job waits up to a minute for its last upload.
 	//
 	// A job does not start if the URL has unrelated objects or another state directory's checkpoints. Nor does it
 	// start if Dir is a copy, or was superseded by a failover.
 	Storage string
-	// CommitAfterUpload makes sinks commit only after their checkpoint is uploaded. Results are then exactly-once
-	// even if the machine is lost, but wait for the object store. A checkpoint that is not uploaded within Timeout
-	// fails.
+	// CommitBeforeUpload lets sinks commit without waiting for the object store. After a failover, they commit the
+	// results since the last upload again.
+	CommitBeforeUpload bool
+	// CommitAfterUpload requires that sinks wait for uploads: it overrides CommitBeforeUpload, and needs Storage.
 	CommitAfterUpload bool
 	// AllowDropped lets the job start even if data is lost as a result. This covers saved state that matches no transform
 	// name, and sink output that was deleted before it was committed.
@@ -141,7 +142,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 	return checkpointer.Config{
 		Dir: c.Dir, Every: positiveOrDefault(c.Every, 10*time.Second), MinPause: c.MinPause, Timeout: positiveOrDefault(c.Timeout, 10*time.Minute),
 		Tolerate: c.Tolerate, Retain: positiveOrDefault(c.Retain, 2), Memory: c.Memory,
-		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.CommitAfterUpload, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
+		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.commitsAfterUpload(), AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
 		AllowRepeatedOutput: c.AllowRepeatedOutput,
 		Rebuild:             splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
 		FS: c.fs, UploadBackoff: c.uploadBackoff, IsOffline: r.stopsBeforeReading,
@@ -177,4 +178,8 @@ func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff,
 		return nil, err
 	}
 	return checkpointer.Diff(ctx, r.checkpointerConfig(pl, env.Host{}))
+}
+
+func (c Checkpoints) commitsAfterUpload() bool {
+	return c.CommitAfterUpload || c.Storage != "" && !c.CommitBeforeUpload
 }

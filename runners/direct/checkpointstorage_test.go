@@ -27,7 +27,7 @@ import (
 // uploadingRunner returns a runner that uploads checkpoints to url. It has its own file system, to simulate a separate
 // machine.
 func uploadingRunner(url string) direct.Runner {
-	c := direct.Checkpoints{Dir: "/state", Every: 2 * time.Millisecond, Storage: url, CommitAfterUpload: true}
+	c := direct.Checkpoints{Dir: "/state", Every: 2 * time.Millisecond, Storage: url}
 	return direct.Runner{Parallelism: 2, Logger: silentLogger, Checkpoints: c.On(vfs.NewMem()).ShippingEvery(time.Millisecond)}
 }
 
@@ -160,7 +160,7 @@ func TestUploadFailureFailsNoCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := commitCountingSink()
 		r := uploadingRunner("patchy://" + folder)
-		r.Checkpoints.CommitAfterUpload = false
+		r.Checkpoints.CommitBeforeUpload = true
 		report, err := r.Run(t.Context(), copyPipeline(&counter{n: 200, pause: 100 * time.Microsecond}, nil, b))
 		if err != nil {
 			t.Fatal(err)
@@ -210,6 +210,7 @@ func TestMissingSavepointDoesNotStopUploads(t *testing.T) {
 		fs, log := vfs.NewMem(), newCapturingLogger()
 		r := checkpointingRunner(fs)
 		r.Logger, r.Checkpoints.Storage = log.Logger, "outage://"+folder
+		r.Checkpoints.CommitBeforeUpload = true
 		job := r.Start(t.Context(), copyPipeline(&counter{n: 200, pause: 100 * time.Millisecond}, nil, &book{}))
 		time.Sleep(2500 * time.Millisecond) // instant under synctest's fake clock
 		path, err := job.Checkpoint(t.Context(), "v1")
@@ -248,7 +249,7 @@ func TestRejectedUpload(t *testing.T) {
 	}{
 		{"the prefix holds the checkpoints of another state directory", func(*direct.Checkpoints) {}},
 		{"needs a state directory", func(c *direct.Checkpoints) { c.Dir = "" }},
-		{"needs a checkpoint storage URL", func(c *direct.Checkpoints) { c.Storage = "" }},
+		{"needs a checkpoint storage URL", func(c *direct.Checkpoints) { c.Storage, c.CommitAfterUpload = "", true }},
 		{"no driver for this URL scheme", func(c *direct.Checkpoints) { c.Storage = "s3://bucket" }},
 		{"no driver for this URL scheme", func(c *direct.Checkpoints) { c.Restore = "s3://bucket" }},
 		{"no checkpoints found: the prefix is empty", func(c *direct.Checkpoints) { c.Restore = tempDirURL(t) }},
@@ -282,7 +283,7 @@ func TestLostOutputStaysLostOnAnotherMachine(t *testing.T) {
 		out.onCommit = func() error { return &sink.MissingOutputError{Things: []string{"part 7"}} }
 		for range 2 {
 			r := uploadingRunner(url)
-			r.Checkpoints.Restore, r.Checkpoints.CommitAfterUpload = restore, commitShipped
+			r.Checkpoints.Restore, r.Checkpoints.CommitBeforeUpload = restore, !commitShipped
 			_, err := r.Run(t.Context(), copyPipeline(&counter{n: 100}, nil, out))
 			if err == nil || !strings.Contains(err.Error(), "removed before it was committed") {
 				t.Errorf("restored from %q, the job returned %v", restore, err)

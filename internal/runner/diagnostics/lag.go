@@ -184,5 +184,5 @@ func (t *analysisPass) slowCommitDiagnostic() *runners.Diagnostic {
 		return nil
 	}
 	return t.lagDiagnostic(-1, "commits are slow", fmt.Sprintf(format, formatDuration(duration))+" Results become visible only when a checkpoint is committed.",
-		"The log and the checkpoint table name the slow part: a backpressured stage, the disk, a sink, or the upload with `-commit-after-upload`.")
+		"The log and the checkpoint table name the slow part: a backpressured stage, the disk, a sink, or the upload to `-checkpoint-storage`.")
 }

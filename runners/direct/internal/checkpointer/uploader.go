@@ -348,7 +348,7 @@ func (d *directorySaver) awaitUpload(m *checkpoint.Manifest) error {
 		return nil
 	}
 	if err := d.jobState.uploads.awaitUpload(d.Context, m.ID, d.Timeout); err != nil {
-		return fmt.Errorf("checkpoint %d is saved but not uploaded yet, and sinks commit only after the upload (-commit-after-upload, or millrace.Options.CommitAfterUpload): %w", m.ID, err)
+		return fmt.Errorf("checkpoint %d is saved but not uploaded yet, and sinks commit only after the upload (to accept duplicates after a failover instead, pass -commit-after-upload=false, or set millrace.Options.CommitBeforeUpload): %w", m.ID, err)
 	}
 	return nil
 }

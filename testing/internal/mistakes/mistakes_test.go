@@ -171,7 +171,7 @@ var nonConstructionErrors = map[string]string{
 	"io/compression.Parse":                                 "of a flag",
 	"io/csvio.invalidTimeError":                            "of a cell",
 	"io/csvio.parser.inputError":                           "of a file that is being read",
-	"io/csvio.parser.readHeader":                           "of a file that is being read",
+	"io/csvio.parser.readNames":                            "of a file that is being read",
 	"io/internal/filesource.Input.ExtendRecord":            "of a file that is being read",
 	"io/tables/internal/logical":                           "of a row to write",
 	"io/csvio.parseError":                                  "of a cell",

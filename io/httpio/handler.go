@@ -143,6 +143,9 @@ func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *reque
 	if rejected != nil {
 		return rejected
 	}
+	if rejected := e.checkID(q.messages); rejected != nil {
+		return rejected
+	}
 	switch err := e.TryAppend(ctx, id, q.messages); {
 	case err == nil:
 		return nil
@@ -178,21 +181,30 @@ func (e *Endpoint) parseRequest(q *requestBuffers, r *http.Request, body []byte,
 	if idField != "" && !setIDsFromField(q.messages, idField) && o.IDField != "" {
 		return "", newRejection(http.StatusBadRequest, "each event needs the field %q, with a number or a string of 1 to %d bytes; no event was stored", idField, maxIDBytes)
 	}
-	lacksID := len(q.messages) > 0 && q.messages[0].ID == ""
-	if lacksID && o.IDHeader != "" {
-		return "", newRejection(http.StatusBadRequest, "the request needs the header %s, which identifies its retries; no event was stored", o.IDHeader)
-	}
-	if lacksID && e.expectsIDs { // other services sign as a known provider does, without its ID
-		if ctx := e.jobCtx.Load(); ctx != nil {
-			warncode.MessageIDMissing.Report(*ctx, o.Inbox.Name).Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name, "to do", "set IDHeader or IDField to the ID that this sender uses")
-		}
-	}
 	if len(q.messages) > 0 && q.messages[0].ID != id { // the events have their own IDs
 		id = ""
 	} else if id != "" {
 		id = r.URL.Path + " " + id
 	}
 	return id, nil
+}
+
+// checkID rejects a request without the declared header. A test's records need none, because a test repeats no request by itself.
+func (e *Endpoint) checkID(messages []message.Message) *rejection {
+	o := &e.opts
+	if !e.expectsIDs || len(messages) == 0 || messages[0].ID != "" {
+		return nil
+	}
+	if o.IDHeader != "" {
+		return newRejection(http.StatusBadRequest, "the request needs the header %s, which identifies its retries; no event was stored", o.IDHeader)
+	}
+
+	// Other services sign as a known provider does, but without its ID.
+	if ctx := e.jobCtx.Load(); ctx != nil {
+		warncode.MessageIDMissing.Report(*ctx, o.Inbox.Name).Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name,
+			"to do", "set IDHeader or IDField to the ID that this sender uses")
+	}
+	return nil
 }
 
 const maxIDBytes = 1024

@@ -118,7 +118,10 @@ func TestHTTPAndPostgreSQL(t *testing.T) {
 	exec(db, "UPDATE orders SET refunded = 200 WHERE id = 1; DELETE FROM orders WHERE id = 3")
 	await("food 600", mirrored)
 
-	response, err := http.Post("http://"+l.Addr().String(), "application/json", strings.NewReader(`{"site": "web", "user": "ada", "product": "tea"}`))
+	request, err := http.NewRequest(http.MethodPost, "http://"+l.Addr().String(), strings.NewReader(`{"site": "web", "user": "ada", "product": "tea"}`))
+	must(t, err)
+	request.Header.Set("Idempotency-Key", "1")
+	response, err := http.DefaultClient.Do(request)
 	must(t, err)
 	response.Body.Close()
 	await("[tea: 1]", func() string {

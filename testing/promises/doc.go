@@ -13,8 +13,9 @@
 //
 //	go test -count=1 -run ReleasedAPI -record-api
 //
-// Two compatible changes are reported as well: widening a constraint, and moving a type to another package with an alias
-// in its place. If they are the only reported changes, delete the file before running the command.
+// Some harmless changes are reported as well: widening a constraint, moving a type to another package with an alias in
+// its place, and changing what is "not for users". If they are the only reported changes, delete the file before
+// running the command.
 //
 // The version of golang.org/x/tools in go.mod writes and reads the file, so its format does not depend on the Go
 // compiler. Run the command after updating that module as well, to keep the file in its newest format.

@@ -1,4 +1,4 @@
-// Package flink starts and stops a local Apache Flink with Apache Beam's job service. It requires Java 17 and Maven.
+// Package flink starts and stops a local Apache Flink with Apache Beam's job service. It requires Java 25 and Maven.
 //
 // Invariant: the package stops only processes that were started for the same directory, and writes only to that
 // directory and the user's cache directory. The network namespace that simulates a second host is shared by all

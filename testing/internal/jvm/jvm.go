@@ -53,7 +53,7 @@ func (s Service) Up(args ...string) error {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, log, log
 	detach(cmd)
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("starting java: %w; Java 17 must be in the PATH", err)
+		return fmt.Errorf("starting java: %w; Java must be in the PATH", err)
 	}
 	pid := cmd.Process.Pid
 	if err := os.WriteFile(s.pidFile(), []byte(strconv.Itoa(pid)), 0o644); err != nil {
@@ -153,7 +153,7 @@ func writeAndRun(dir, file string, text []byte, command ...string) error {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w; Maven and Java 17 must be in the PATH\n%s", strings.Join(command, " "), err, logTail(out))
+		return fmt.Errorf("%s: %w; Maven and Java must be in the PATH\n%s", strings.Join(command, " "), err, logTail(out))
 	}
 	return nil
 }

@@ -6,7 +6,7 @@
 //	go test ./runners/distributed
 //	go run ./testing/services/flink down
 //
-// It requires Java 17 and Maven, which downloads Flink and Beam (190 MB) into the user's cache directory on first
+// It requires Java 25 and Maven, which downloads Flink and Beam (190 MB) into the user's cache directory on first
 // use. The up command is idempotent and returns when the job service is ready, after about seven seconds.
 //
 // By default everything runs in one process. With -cluster, the job manager, two task managers and the job service

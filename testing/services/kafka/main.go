@@ -12,7 +12,7 @@
 // With -secure, a second listener requires TLS, a client certificate and SCRAM-SHA-512, and denies whatever no ACL
 // allows. Tests create users and ACLs through the first listener, and issue certificates with ca.pem in -dir.
 //
-// It requires Java 17 and Maven, which downloads the broker (43 MB) into the user's cache directory on first use.
+// It requires Java 25 and Maven, which downloads the broker (43 MB) into the user's cache directory on first use.
 // The up command is idempotent and returns when the broker is ready, after about four seconds. The down command
 // stops the broker and keeps its data, unless -clean is set.
 //

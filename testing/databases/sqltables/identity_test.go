@@ -1,7 +1,6 @@
 package sqltables_test
 
 import (
-	"cmp"
 	"os"
 	"strings"
 	"testing"
@@ -64,7 +63,11 @@ func onEachKindOfSlot(t *testing.T, scenario func(*testing.T, *editedJob)) {
 // create runs the first script until totals has the wanted rows.
 func (j *editedJob) create(statements, want string) {
 	j.t.Helper()
-	job := sqljob.StartProgram(j.t, cmp.Or(os.Getenv("MILLRACE_EARLIER_SQL"), os.Args[0]), j.tables+statements, j.flags...)
+	program, script := os.Args[0], j.tables+statements
+	if earlier := os.Getenv("MILLRACE_EARLIER_SQL"); earlier != "" { // it does not know the option that the upgrade adds
+		program, script = earlier, strings.ReplaceAll(script, ", assume_no_deletes = true", "")
+	}
+	job := sqljob.StartProgram(j.t, program, script, j.flags...)
 	job.Await(want, j.sums)
 	job.Stop()
 	j.exec("TRUNCATE writes")

@@ -159,7 +159,7 @@ func (d *PlanDiff) baselineName() string {
 
 // Err returns the reason why the job would not start, or nil.
 func (d *PlanDiff) Err(allowDropped bool) error {
-	var rejected, other, dropped, stale, renamed []string
+	var rejected, other, dropped, stale []string
 	for _, c := range d.Changes {
 		line := c.errorPrefix()
 		switch {
@@ -178,12 +178,6 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 				details = ": " + strings.Join(c.Details, ", ")
 			}
 			dropped = append(dropped, "\n\t"+line+details)
-		case !allowDropped:
-			for _, l := range c.Lost {
-				if l.Hint != "" { // the program would continue a value from zero
-					renamed = append(renamed, "\n\t"+line+": "+l.String())
-				}
-			}
 		}
 	}
 	errs := []error{d.sqlError(allowDropped)}
@@ -193,10 +187,6 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 	}
 	if stale != nil {
 		errs = append(errs, fmt.Errorf("this pipeline would not compute correct results from the tables in %s:%s", d.baselineName(), strings.Join(stale, "")))
-	}
-	if renamed != nil {
-		errs = append(errs, fmt.Errorf("fields of %s seem to have been renamed, and would lose their values:%s\nif the values may be lost, allow it (-allow-dropped-state)",
-			d.baselineName(), strings.Join(renamed, "")))
 	}
 	if other != nil {
 		errs = append(errs, d.changedIOError(strings.Join(other, "")))

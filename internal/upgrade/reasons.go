@@ -292,9 +292,7 @@ var (
 	SavepointWasUnverified       = newReason("an earlier deployment could not be checked for edits")
 	StartWithoutSavepointAdvice  = newReason("start without the savepoint and read the input again; " +
 		"to accept the results as they are, restore with -allow-partial %q (distributed.Runner.AllowPartial)")
-	SavepointIsUnreadable    = newReason("the state %s in the savepoint cannot be read: %s")
-	SavepointHasRenamedField = newReason("a field seems to have been renamed, and would lose its values: %s; " +
-		"if they may be lost, allow it (-allow-dropped-state, or distributed.Runner.AllowDropped)")
+	SavepointIsUnreadable = newReason("the state %s in the savepoint cannot be read: %s")
 	SavepointHasMoreState = newReason("the savepoint has state that the program no longer has: %s; " +
 		"put it back, or allow it to be lost (-allow-dropped-state, or distributed.Runner.AllowDropped)")
 )

@@ -144,12 +144,7 @@ func TestSlotBeyondTheWALIsDroppedAsAdvised(t *testing.T) {
 // runUntil runs a version of a job until it fails or done reports true.
 func runUntil(t *testing.T, dir string, p *model.Pipeline, done func() bool) error {
 	t.Helper()
-	return runWithUntil(t, direct.Checkpoints{Dir: dir}, p, done)
-}
-
-func runWithUntil(t *testing.T, c direct.Checkpoints, p *model.Pipeline, done func() bool) error {
-	t.Helper()
-	job := direct.Runner{Restart: restart.None{}, Checkpoints: c}.Start(t.Context(), p)
+	job := direct.Runner{Restart: restart.None{}, Checkpoints: direct.Checkpoints{Dir: dir}}.Start(t.Context(), p)
 	var err error
 	eventually(t, "the job has the expected rows", func() bool {
 		select {
@@ -166,7 +161,7 @@ func runWithUntil(t *testing.T, c direct.Checkpoints, p *model.Pipeline, done fu
 }
 
 // awaitValue reads the table "items" as rows of type T until one of them has the wanted value.
-func awaitValue[T any](t *testing.T, d database, c direct.Checkpoints, sharesSlot bool, key, value func(T) int64, want int64) {
+func awaitValue[T any](t *testing.T, d database, dir string, sharesSlot bool, key, value func(T) int64, want int64) {
 	t.Helper()
 	var p model.Pipeline
 	var found atomic.Bool
@@ -175,7 +170,7 @@ func awaitValue[T any](t *testing.T, d database, c direct.Checkpoints, sharesSlo
 			found.Store(true)
 		}
 	}, model.WithRetractions())
-	must(t, runWithUntil(t, c, &p, found.Load))
+	must(t, runUntil(t, dir, &p, found.Load))
 }
 
 // The upgrade drops the values of the old field, and the column is unchanged.
@@ -188,8 +183,8 @@ func TestRenamedFieldIsReadAgain(t *testing.T) {
 	for _, sharesSlot := range []bool{false, true} {
 		d := newDatabase(t, items, otherTable, "INSERT INTO items VALUES (1, 7)")
 		dir := t.TempDir()
-		awaitValue(t, d, direct.Checkpoints{Dir: dir}, sharesSlot, func(r before) int64 { return r.ID }, func(r before) int64 { return r.N }, 7)
-		awaitValue(t, d, direct.Checkpoints{Dir: dir, AllowDropped: true}, sharesSlot, func(r after) int64 { return r.ID }, func(r after) int64 { return r.Count }, 7)
+		awaitValue(t, d, dir, sharesSlot, func(r before) int64 { return r.ID }, func(r before) int64 { return r.N }, 7)
+		awaitValue(t, d, dir, sharesSlot, func(r after) int64 { return r.ID }, func(r after) int64 { return r.Count }, 7)
 	}
 }
 

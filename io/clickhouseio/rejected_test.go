@@ -25,7 +25,7 @@ func TestRejectedRowsAreQuarantinedOnRequest(t *testing.T) {
 	must(t, err)
 	store := new(rowstore.Store)
 	err = commitIn(store.Context(t, rejection.NoRows), o, prepared)
-	wantError(t, err, `rejects the row {"b":2,"id":2}`)
+	wantError(t, err, "rejects the row with the ID")
 	wantError(t, err, "-quarantine-after 1")
 
 	store.Failure = errors.New("killed")

@@ -109,11 +109,11 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 			var part []byte
 			var failure error
 			if err := engine.CallWithRecover(func() error { part, failure = o.Codec.Marshal(v); return nil }); err != nil {
-				return encodingError(v, err) // a panic is a bug, for which OnReject must not skip the element
+				return encodingError(err) // a panic is a bug, for which OnReject must not skip the element
 			}
 			if failure == nil {
 				parts, posted = append(parts, part), append(posted, v)
-			} else if err := o.reject(encodingError(v, failure), v); err != nil {
+			} else if err := o.reject(encodingError(failure), v); err != nil {
 				return err
 			}
 		}
@@ -137,10 +137,8 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 
 // encodingError returns the error for a checkpointed element that the codec cannot encode, as after an edit. The element may
 // be quarantined, unless the codec has marked err with transforms.NoDeadLetter.
-func encodingError(element any, err error) error {
-	var row rowrejection.Row
-	row.SetElement(element)
-	return rowrejection.Mark(fmt.Errorf("encoding the element %s: %w", row.Summary(), err))
+func encodingError(err error) error {
+	return rowrejection.Mark(fmt.Errorf("encoding the element: %w", err))
 }
 
 // reject passes elements that cannot be delivered to OnReject.

@@ -139,5 +139,7 @@ func (w *tableWriter) sharedKeyError(row any, other string) error {
 	reason := fmt.Errorf("the database rounds or folds its key to that of %s, and can hold only one of them; change the type or collation of the key, "+
 		"or delete a stored row that the result no longer has, and restart; or else start with new state, and give the sink a longer key, "+
 		"or round or lowercase the key in the job and keep one row of each, as with DISTINCT ON", other)
-	return rejection.Refuse(rejection.Row{Element: w.table.jsonOf(row, everyField), Reason: reason})
+	rejected := rejection.Row{Reason: reason}
+	w.describe(&rejected, rowChange{row: row})
+	return rejection.Refuse(rejected)
 }

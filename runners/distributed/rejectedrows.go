@@ -189,7 +189,7 @@ func (e rejectedRowError) Error() string {
 	if e.row.Conflicts {
 		remedy = "the row conflicts with other rows and may be right, so it is never quarantined: correct those rows in the destination, or drop the constraint"
 	}
-	return fmt.Sprintf("the destination rejects the row %s: %v; %s", e.row.Summary(), e.row.Reason, remedy)
+	return fmt.Sprintf("the destination rejects %s: %v; %s", e.row.Name(), e.row.Reason, remedy)
 }
 
 // isInvalidRow reports whether a commit has failed because of a row that no other commit can make acceptable.

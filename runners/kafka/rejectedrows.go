@@ -59,6 +59,6 @@ func (s *session) logRejected(rejected keygroup.RejectedRows) {
 		sink := rejected.Sink
 		s.job.quarantine.Tally.Add(counts[row.Effect], sink.Name, time.Now())
 		s.Logger.Warn("rows that the destination rejects are quarantined", "sink", sink.Name, "line", sink.Site.String(), "rows", counts[row.Effect],
-			"example", row.Summary(), "failure", row.Reason, "effect", row.Effect, "topic", s.quarantineTopic())
+			"example", row.Name(), "failure", row.Reason, "effect", row.Effect, "topic", s.quarantineTopic())
 	}
 }

@@ -128,7 +128,7 @@ func (w *kafkaTestEnv) finishWithRejected(members ...*member) (records int) {
 func TestARejectedRowFailsUntilQuarantineIsEnabled(t *testing.T) {
 	w, _ := newStrictEnv(t)
 	w.feed.release(500)
-	w.start(func(r *kafka.Runner) { r.Restart = restart.None{} }).fails("rejects the row bad", "-quarantine-after 1")
+	w.start(func(r *kafka.Runner) { r.Restart = restart.None{} }).fails("rejects the row with the ID", "-quarantine-after 1")
 
 	m := w.start(quarantining)
 	if n := w.finishWithRejected(m); n != 10 || m.Report().SetAside != 10 || !strings.Contains(m.said(), "rejects are quarantined") {

@@ -71,7 +71,7 @@ func TestRejectedRowsAreQuarantinedOnRequest(t *testing.T) {
 
 		wantError(t, s.Commit(t.Context(), batch), "the direct runner needs a state directory")
 		err := s.Commit(store.Context(t, rejection.NoRows), batch)
-		wantError(t, err, `rejects the row {"ID":2,"Code":"long"}`)
+		wantError(t, err, `rejects the row with the key {"ID":2}:`)
 		wantError(t, err, "-quarantine-after 1")
 		wantCodes(t, db.DB, "")
 

@@ -139,7 +139,7 @@ func runWeek(t *testing.T, o operator, timeout time.Duration) {
 
 	t.Log("Saturday: meet a rejected row")
 	w.orders.add(270, "long=1").add(310, "a=7")
-	w.awaitFailure("rejects the row long=1")
+	w.awaitFailure("rejects the row with the ID long=1")
 	w.release.quarantines = true
 	w.deploy()
 	w.awaitRows(w.revenue, "a=30 a=40 a=60 b=100 b=200 b=300 new=7")

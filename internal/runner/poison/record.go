@@ -88,7 +88,7 @@ func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, no
 		log = log.With("effect", note.Effect)
 	}
 	log.Warn("an element is quarantined, and is missing from the results", "transform", rule.Err.Transform, "line", rule.Err.Site.String(),
-		"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, attr)
+		"failure", cause, "failures", rule.Failures, attr)
 	t.Add(1, rule.Err.Transform, now)
 }
 

@@ -55,8 +55,14 @@ func (r *Row) SetElement(v any) {
 	r.Element = encoded
 }
 
-// Summary returns the start of the row's text.
-func (r Row) Summary() string { return fmt.Sprintf("%.500s", string(r.Element)+r.Text) }
+// Name identifies the row in errors and logs. It omits the row's other values, because more people can read logs than the
+// quarantine.
+func (r Row) Name() string {
+	if r.Key != nil {
+		return fmt.Sprintf("the row with the key %.200s", r.Key)
+	}
+	return fmt.Sprintf("the row with the ID %.200s", r.ID)
+}
 
 // A Store keeps the records of rejected rows. It must be safe for concurrent use.
 type Store interface {
@@ -142,7 +148,7 @@ func Refuse(r Row) error {
 func (e *Error) Unwrap() error { return e.Row.Reason }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("the destination rejects the row %s: %v; %s", e.Row.Summary(), e.Row.Reason, e.remedy)
+	return fmt.Sprintf("the destination rejects %s: %v; %s", e.Row.Name(), e.Row.Reason, e.remedy)
 }
 
 // Remedy returns the advice for a rejected row that is not quarantined.
@@ -175,9 +181,9 @@ func CheckMutualConflict(commits []error) error {
 	if deletion == nil || write == nil {
 		return nil
 	}
-	return fmt.Errorf("one sink cannot delete the row %s (%w), and another cannot write the row %s (%w); each sink has its own transaction, "+
+	return fmt.Errorf("one sink cannot delete %s (%w), and another cannot write %s (%w); each sink has its own transaction, "+
 		"so a foreign key between their tables can block both; drop the foreign key, and the rows are written",
-		deletion.Summary(), deletion.Reason, write.Summary(), write.Reason)
+		deletion.Name(), deletion.Reason, write.Name(), write.Reason)
 }
 
 type markedError struct{ error }

@@ -58,12 +58,12 @@ func (s *Store) Context(t *testing.T, scope rejection.Scope) context.Context {
 	return rejection.WithQuarantine(t.Context(), rejection.Quarantine{Store: s, Scope: scope})
 }
 
-// Want checks the summaries of the rows.
+// Want checks the texts of the rows.
 func (s *Store) Want(t *testing.T, want ...string) {
 	t.Helper()
 	var got []string
 	for _, r := range s.Rows {
-		got = append(got, r.Summary())
+		got = append(got, string(r.Element)+r.Text)
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the quarantine has %q, want %q", got, want)

@@ -30,7 +30,7 @@ func TestTheRemedyForARowThatTheDatabaseRejects(t *testing.T) {
 			"INSERT INTO orders VALUES (4, 'long', 1, 4, 4)")
 		dir := t.TempDir()
 		for range 2 {
-			sqljob.Serve(t, script, dir, "-restart", "none").Fails(`rejects the row {"shop":"long","n":4}`, "-quarantine-after 1")
+			sqljob.Serve(t, script, dir, "-restart", "none").Fails(`rejects the row with the key {"shop":"long"}:`, "-quarantine-after 1")
 		}
 
 		job := sqljob.Serve(t, script, dir, "-quarantine-after", "1")

@@ -225,7 +225,7 @@ func (r *RejectedRows) logRejected(f rejectedFile, path string) {
 		e := g.example
 		r.Tally.Add(g.rows, e.Transform, r.Host.Now())
 		r.Log.Warn("rows that the destination rejects are quarantined", "sink", e.Transform, "line", e.Line, "rows", g.rows,
-			"example", rejection.Row{Element: e.Element, Text: e.Text}.Summary(), "failure", e.Error, "effect", e.Effect, "file", path)
+			"example", rejection.Row{ID: e.ID, Key: e.Key}.Name(), "failure", e.Error, "effect", e.Effect, "file", path)
 	}
 }
 

@@ -56,14 +56,14 @@ func (g *Group) commitOrPostpone(sp *sinkBuffer, prepared []sink.Committable) er
 		grace := g.plan.FailingRowGrace + 2*g.plan.CommitEvery
 		sp.postponed = &postponedCommit{failAt: now.Add(grace)}
 		g.plan.Log.Warn("a row conflicts with other rows of the destination; the commit is retried with later changes",
-			"sink", sp.sink.Name, "group", g.index, "row", rejected.Row.Summary(), "failure", rejected.Row.Reason, "for", grace)
+			"sink", sp.sink.Name, "group", g.index, "row", rejected.Row.Name(), "failure", rejected.Row.Reason, "for", grace)
 	}
 
 	// A scripted job has no clock, and would wait forever.
 	if now.IsZero() || !now.Before(sp.postponed.failAt) {
-		return fmt.Errorf("the destination rejects the row %s: %w; the Kafka runner does not quarantine a row that conflicts with others, "+
+		return fmt.Errorf("the destination rejects %s: %w; the Kafka runner does not quarantine a row that conflicts with others, "+
 			"because a later change may resolve the conflict; drop the constraint, or correct the other rows in the destination, and restart",
-			rejected.Row.Summary(), rejected.Row.Reason)
+			rejected.Row.Name(), rejected.Row.Reason)
 	}
 	sp.postponed.retryAt = now.Add(conflictRetryInterval)
 	return nil

@@ -1,16 +1,13 @@
 package transforms
 
 import (
-	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/internal/transforms/stateful"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -33,10 +30,8 @@ type Silence struct {
 // Silence is measured in event time, from a key's first element on. Elements may arrive out of order, because both
 // results wait for the watermark to pass their timestamp, which is Until. To detect that a whole source is silent, give
 // its watermarks FollowClock; see docs/connectors/sources.md. The end of the input does not start a silence, so draining a
-// job raises no alerts. A key that stays silent is therefore reported only if the watermark passes its limit before the
-// input ends. The job logs a warning if only the timestamps of other keys in the same process have passed that limit. To
-// report such keys, give a bounded source an out-of-orderness bound. Its last watermark takes effect before its end, with
-// any batch size and number of tasks; see docs/concepts/pace.md.
+// job raises no alerts. Bounded input that is read to its end is complete up to its latest timestamp, so every silence
+// that reaches its limit before then is reported; see docs/concepts/pace.md.
 //
 // An element that is late by at most limit still counts. If it ends a silence, the result has the watermark as its
 // timestamp. Other late elements are dropped and counted, or sent to a [model.LateData].
@@ -61,39 +56,10 @@ type silenceDetector[K comparable, V any] struct{ *silenceCells }
 
 // silenceCells is the part of a silenceDetector that does not depend on the element type.
 type silenceCells struct {
-	limit      time.Duration
-	pending    timeOrderedBuffer[bool] // only the timestamps matter
-	last       state.Value[lastActivity]
-	deadline   state.EventTimer // fires when the watermark has passed the last timestamp plus the limit
-	unreported *unreportedSilences
-}
-
-// unreportedSilences compares the last timestamps of the keys that have no alert when the input ends. These keys cannot
-// be reported, because a drain also ends the input, and may leave their next elements unread.
-type unreportedSilences struct {
-	mu               sync.Mutex // the keys belong to several tasks
-	earliest, latest model.Timestamp
-	warned           bool
-}
-
-// reset forgets an earlier job that ran the same pipeline.
-func (u *unreportedSilences) reset() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.earliest, u.latest, u.warned = model.MaxTimestamp, model.MinTimestamp, false
-}
-
-// add records the last timestamp of a key, and warns once if two keys are more than limit apart.
-func (u *unreportedSilences) add(ctx context.Context, n *model.Node, last model.Timestamp, limit time.Duration) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.earliest, u.latest = min(u.earliest, last), max(u.latest, last)
-	if !u.warned && u.earliest.Add(limit) < u.latest {
-		u.warned = true
-		warncode.SilenceUnreported.Report(ctx, n.Name).Warn("silent keys were not reported, because the input ended before the watermark passed their limit",
-			"silent since", u.earliest, "input until", u.latest, "transform", n.Name, "at", n.Site.String(),
-			"to do", "nothing after a drain; otherwise give the source a small out-of-orderness bound, so that its last watermark is close to its last element")
-	}
+	limit    time.Duration
+	pending  timeOrderedBuffer[bool] // only the timestamps matter
+	last     state.Value[lastActivity]
+	deadline state.EventTimer // fires when the watermark has passed the last timestamp plus the limit
 }
 
 // lastActivity is the latest timestamp of a key that the watermark has passed.
@@ -103,7 +69,7 @@ type lastActivity struct {
 }
 
 func newSilenceCells(limit time.Duration) *silenceCells {
-	return &silenceCells{limit, newTimeOrderedBuffer[bool](), state.NewValue[lastActivity]("last"), state.NewEventTimer("deadline"), new(unreportedSilences)}
+	return &silenceCells{limit, newTimeOrderedBuffer[bool](), state.NewValue[lastActivity]("last"), state.NewEventTimer("deadline")}
 }
 
 // Cells lists the buffer's timer first, so that an element exactly at the deadline prevents the alert.
@@ -111,10 +77,9 @@ func (d *silenceCells) Cells() []state.Cell {
 	return []state.Cell{d.last, d.pending.values, d.pending.releaseTimer, d.deadline}
 }
 
-func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
+func (d *silenceDetector[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Silence]
-	d.unreported.reset()
 	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 			switch at, eventTime := m.Timestamp, binding.CurrentEventTime(s); {
@@ -133,7 +98,7 @@ func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next eng
 			return nil
 		},
 		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
-			if silence, ok := d.fire(op, s, f.Timer, m.Timestamp); ok {
+			if silence, ok := d.fire(s, f.Timer, m.Timestamp); ok {
 				meta.Timestamp, out.Key, out.Value = m.Timestamp, dofn.FiringKey[K](f), silence
 				next(&meta, &out)
 			}
@@ -143,14 +108,13 @@ func (d *silenceDetector[K, V]) Callbacks(op *engine.Op, s state.Scope, next eng
 }
 
 // fire handles the named timer, which has the given output timestamp, and returns the result to emit, if any.
-func (d *silenceCells) fire(op *engine.Op, s state.Scope, timer string, at model.Timestamp) (Silence, bool) {
+func (d *silenceCells) fire(s state.Scope, timer string, at model.Timestamp) (Silence, bool) {
 	if timer != d.deadline.Name() {
 		at, _ = d.pending.popEarliest(s)
 		return d.recordActivity(s, at)
 	}
 	since := d.last.Get(s).At
 	if _, resumes := d.pending.values.Earliest(s); !resumes && stateful.InputEnded(s) {
-		d.unreported.add(op.Context(), op.Node, since, d.limit)
 		return Silence{}, false
 	}
 	d.last.Set(s, lastActivity{since, true})

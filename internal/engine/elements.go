@@ -149,7 +149,8 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 					o.task.notifyObserver(Emitting)
 				}
 				o.Counts.Read += int64(n)
-				if e.Times = e.Times[:n]; o.task.cfg.Store != nil {
+				e.Times = e.Times[:n]
+				if o.task.cfg.Store != nil || o.task.source.endsAtLatestTimestamp {
 					o.ObserveTimestamp(slices.Max(e.Times))
 				}
 				o.EmitAcceptedBatch(e)

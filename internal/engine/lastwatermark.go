@@ -53,6 +53,19 @@ func (src *Source) recordLastWatermark(r *openSplit) {
 	src.task.RaiseLastWatermark(last)
 }
 
+// recordLatestTimestamp raises the last watermark to the latest timestamp of a bounded source. Once all splits have ended, no
+// element is missing before that time, whatever their watermarks were. It runs after each read, so that checkpoints have it.
+func (src *Source) recordLatestTimestamp() {
+	if !src.endsAtLatestTimestamp {
+		return
+	}
+	for _, op := range src.task.ops {
+		if op.highest > model.MinTimestamp {
+			src.task.RaiseLastWatermark(op.highest)
+		}
+	}
+}
+
 // isLastWatermarkPending reports whether the input has ended, but the receiver has yet to reach the last watermark.
 func (t *Task) isLastWatermarkPending() bool {
 	in := t.in.mainWatermarks()

@@ -30,6 +30,7 @@ type Source struct {
 	uncappedWatermark         model.Timestamp // the watermark before SetWatermarkCap is applied
 	initialLoadPresumed       bool            // see LoadStatus.WasPresumed
 	tracksLastWatermark       bool            // see LastWatermark
+	endsAtLatestTimestamp     bool            // see recordLatestTimestamp
 }
 
 func newSource(t *Task) Source {
@@ -51,6 +52,7 @@ func (src *Source) build(spec SourceSpec, op *Op, outs [][]any) {
 	src.maxDrift = MaxWatermarkDrift(spec)
 	src.needsAcks = AcknowledgingSourceOf(spec) != nil
 	src.tracksLastWatermark = !spec.Lockstep() && len(src.task.cfg.Stage.EndObservers()) > 0 // a script sets each watermark itself
+	src.endsAtLatestTimestamp = src.tracksLastWatermark && spec.Bounded() && src.task.cfg.Stage.FeedsSilenceDetector()
 }
 
 // addToSnapshot records the positions of the open splits, and hands over the finished ones.
@@ -165,6 +167,7 @@ func (src *Source) poll(limit, batch int) (status source.Status) {
 		if src.task.err != nil {
 			return status
 		}
+		src.recordLatestTimestamp()
 		if st.Done {
 			p := r.Progress()
 			src.recordLastWatermark(r)

@@ -15,6 +15,11 @@ func (s *Stage) ObservesEnd() bool {
 	return hasUserTimers || n.Traits.Implements == "DetectSilence" || n.Traits.Implements == "ExpiringTable"
 }
 
+// FeedsSilenceDetector reports whether one of the [Stage.EndObservers] is a DetectSilence.
+func (s *Stage) FeedsSilenceDetector() bool {
+	return slices.ContainsFunc(s.EndObservers(), func(o *Stage) bool { return o.Head.Traits.Implements == "DetectSilence" })
+}
+
 // EndObservers returns the stages that observe the end and follow the watermark of s, which may include s.
 func (s *Stage) EndObservers() []*Stage {
 	reached := []*Stage{s}

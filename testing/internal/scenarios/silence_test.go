@@ -1,8 +1,6 @@
 package scenarios
 
 import (
-	"bytes"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -17,18 +15,18 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-func TestDetectSilenceWarnsAboutKeysThatItCannotReport(t *testing.T) {
+func TestDetectSilenceReportsEverySilenceInBoundedInput(t *testing.T) {
 	for _, c := range []struct {
-		name, lines             string // each line is a key and a minute
-		bound                   time.Duration
-		batch, alerts, warnings int
+		name, lines   string // each line is a key and a minute
+		bound         time.Duration
+		batch, alerts int
 	}{
-		{"the watermark is held", "a0\nb0\nc0\nb4\nb8\n", 0, 1, 0, 1},
-		{"the input is one batch", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 0, 2, 0},
-		{"the last batch passes the limit", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 3, 2, 0},
-		{"the limit is within the bound", "a0\nb0\nc0\nb4\nb8\n", 4 * time.Minute, 0, 0, 1},
-		{"the watermark advances", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 1, 2, 0},
-		{"no key is silent", "a0\nb0\nb4\na5\nb8\n", 0, 0, 0, 0},
+		{"the watermark is held", "a0\nb0\nc0\nb4\nb8\n", 0, 1, 2},
+		{"the input is one batch", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 0, 2},
+		{"the last batch passes the limit", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 3, 2},
+		{"the limit is within the bound", "a0\nb0\nc0\nb4\nb8\n", 4 * time.Minute, 0, 2},
+		{"the watermark advances", "a0\nb0\nc0\nb4\nb8\n", time.Minute, 1, 2},
+		{"no key is silent", "a0\nb0\nb4\na5\nb8\n", 0, 0, 0},
 	} {
 		path := filepath.Join(t.TempDir(), "beats")
 		if err := os.WriteFile(path, []byte(c.lines), 0o666); err != nil {
@@ -42,18 +40,10 @@ func TestDetectSilenceWarnsAboutKeysThatItCannotReport(t *testing.T) {
 		var alerts atomic.Int64
 		silences := transforms.DetectSilence(transforms.KeyBy(lines, func(line string) string { return line[:1] }), 5*time.Minute)
 		transforms.ForEach(silences, func(model.KV[string, transforms.Silence]) { alerts.Add(1) })
-		var reported int64 // the jobs of one pipeline share their data warnings
 		for _, tasks := range []int{1, 4} {
-			var log bytes.Buffer
-			report, err := direct.Runner{Parallelism: tasks, SourceBatch: c.batch, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
-			before := reported
-			for _, w := range report.DataWarnings {
-				if w.Code == "silence-unreported" {
-					reported = w.Count
-				}
-			}
-			if n := int(alerts.Swap(0)); err != nil || n != c.alerts || int(reported-before) != c.warnings {
-				t.Errorf("%s, %d tasks: got %d alerts, %v, want %d alerts and %d warnings; the log:\n%s", c.name, tasks, n, err, c.alerts, c.warnings, &log)
+			_, err := direct.Runner{Parallelism: tasks, SourceBatch: c.batch}.Run(t.Context(), &p)
+			if n := int(alerts.Swap(0)); err != nil || n != c.alerts {
+				t.Errorf("%s, %d tasks: got %d alerts, %v, want %d", c.name, tasks, n, err, c.alerts)
 			}
 		}
 	}

@@ -25,7 +25,10 @@ func (f *facade) Moves() bool                             { return f.Files.Moves
 func (f *facade) Bounded() bool                           { return f.Files.Bounded() }
 func (f *facade) Repeats() bool                           { return f.Files.Repeats() }
 func (f *facade) Forgets() string                         { return f.Files.Forgets() }
-func (f *facade) Newer(cutoff time.Time) []string         { return f.Files.Newer(cutoff) }
+
+func (f *facade) Newer(ctx context.Context, listed, checkpointed time.Time) []string {
+	return f.Files.Newer(ctx, listed, checkpointed)
+}
 
 // External implements [source.External].
 func (f *facade) External() {}

@@ -283,24 +283,6 @@ func (s *Files) targetSplitBytes(total int64, hint int) int64 {
 	return max(size, s.minSplitBytes())
 }
 
-// Newer returns the matching files modified after the given time. The direct runner uses it to warn that they will not be
-// read.
-func (s *Files) Newer(cutoff time.Time) (newer []string) {
-	if !s.Bounded() || s.readsStdin() {
-		return nil
-	}
-	found, err := s.store().list(context.Background(), s.pattern(), false)
-	if err != nil {
-		return nil // the unread files may still exist
-	}
-	for _, file := range found {
-		if time.Unix(0, file.Modified).After(cutoff) {
-			newer = append(newer, file.Path)
-		}
-	}
-	return newer
-}
-
 func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 	found, err := s.store().list(ctx, s.pattern(), false)
 	if err != nil {

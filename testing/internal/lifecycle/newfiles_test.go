@@ -2,10 +2,12 @@ package lifecycle_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,8 +23,10 @@ import (
 // gatedFiles is a gated file source that forwards the Newer method of the source it wraps.
 type gatedFiles struct{ barrierGatedSource }
 
-func (g gatedFiles) Newer(than time.Time) []string {
-	return g.Source.(interface{ Newer(time.Time) []string }).Newer(than)
+func (g gatedFiles) Newer(ctx context.Context, listed, checkpointed time.Time) []string {
+	return g.Source.(interface {
+		Newer(context.Context, time.Time, time.Time) []string
+	}).Newer(ctx, listed, checkpointed)
 }
 
 // A job that resumes from a checkpoint reads only the files that existed at its first start. It logs a warning if files
@@ -55,12 +59,47 @@ func TestFilesThatCameAfterTheFirstStartAreMentioned(t *testing.T) {
 	if err := os.WriteFile(added, []byte("1 more\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	later := time.Now().Add(time.Hour)
+	later := time.Now().Add(time.Second) // file times are coarser than the clock
 	if err := os.Chtimes(added, later, later); err != nil {
 		t.Fatal(err)
 	}
 	log, err := run(-1)
 	if err != nil || !strings.Contains(log, "are not read") || !strings.Contains(log, added) {
 		t.Errorf("%v:\n%s", err, log)
+	}
+}
+
+func TestAFinishedJobFailsIfFilesWereAdded(t *testing.T) {
+	yesterday := time.Now().Add(-24 * time.Hour)
+	for name, modified := range map[string]time.Time{"written": time.Now().Add(30 * time.Second), "moved in": yesterday} {
+		if name == "moved in" && runtime.GOOS != "linux" {
+			continue // other systems report no change time
+		}
+		folder := fixture(t, 100)
+		run := func(stateDir string) error {
+			var p model.Pipeline
+			transforms.ForEach(textio.Read(&p, filepath.Join(folder, "in*"), textio.Options{}), func(string) {})
+			o := checkpointingOptions(folder)
+			o.StateDir = filepath.Join(folder, stateDir)
+			_, err := millrace.Run(t.Context(), &p, o)
+			return err
+		}
+		for range 2 {
+			if err := run("first"); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		time.Sleep(20 * time.Millisecond) // the kernel's clock for files advances in ticks
+		added := filepath.Join(folder, "in-2")
+		if err := errors.Join(os.WriteFile(added, []byte("1 more\n"), 0o666), os.Chtimes(added, modified, modified)); err != nil {
+			t.Fatal(err)
+		}
+		if err := run("first"); err == nil || !strings.Contains(err.Error(), added) || !strings.Contains(err.Error(), "new state directory") {
+			t.Errorf("%s: got %v", name, err)
+		}
+		if err := run("second"); err != nil {
+			t.Errorf("%s, in a new state directory: %v", name, err)
+		}
 	}
 }

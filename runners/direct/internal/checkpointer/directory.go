@@ -240,6 +240,9 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 		err = d.removeUncommittedOutput()
 	}
 	if err == nil && from.Finished {
+		err = d.rejectIgnoredInput()
+	}
+	if err == nil && from.Finished {
 		d.Log.Info("the pipeline has already finished; remove the state directory to run it again", "dir", d.Dir)
 	}
 	if err == nil && !from.Finished {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -77,22 +76,6 @@ func relocateSplits(n *model.Node, list []source.Split) ([]source.Split, error) 
 		}
 	}
 	return list, nil
-}
-
-// logIgnoredInput logs the input that has appeared since a bounded source listed its splits. A resumed job reads
-// only the splits originally listed.
-func (d *directorySaver) logIgnoredInput(n *model.Node, listed time.Time) {
-	lister, ok := source.As[interface {
-		Newer(cutoff time.Time) []string
-	}](n.Spec.(engine.SourceSpec).Reads())
-	if !ok || listed.IsZero() {
-		return
-	}
-	if files := lister.Newer(listed); len(files) > 0 {
-		const maxListed = 10
-		d.Log.Warn("files added or changed after the first start are not read; to read them, use a new state directory",
-			"source", n.Name, "files", len(files), "such as", files[:min(len(files), maxListed)])
-	}
 }
 
 func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {

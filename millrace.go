@@ -82,6 +82,7 @@ type Options struct {
 	Rebuild             string // comma-separated transforms to compute again from their tables
 	ForbidRebuild       bool
 	AllowPartial        string // comma-separated consumers of tables to exempt from rebuilds
+	EmitPartial         bool   // emit the incomplete first windows of a new aggregation
 	WithholdPartial     bool
 
 	// Deprecated: Use CheckpointStorage.
@@ -160,6 +161,7 @@ func (o *Options) commonOptions() cli.Options {
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
 		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
-		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
+		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild,
+		EmitPartial: &o.EmitPartial, WithholdPartial: &o.WithholdPartial,
 	}
 }

@@ -102,8 +102,10 @@ type Options struct {
 	// AllowPartial is a comma-separated list of consumers of tables that are neither rebuilt nor corrected. Their results
 	// may then be wrong.
 	AllowPartial string
-	// WithholdPartial makes an aggregation that this start adds to an existing stream withhold its first windows, which
-	// lack the earlier input. The setting is saved with the aggregation.
+	// EmitPartial lets an aggregation that an upgrade adds to an existing stream emit its first windows, which lack the
+	// earlier input. By default they are withheld.
+	EmitPartial bool
+	// WithholdPartial overrides EmitPartial.
 	WithholdPartial bool
 }
 
@@ -116,7 +118,8 @@ func (o *Options) commonOptions() cli.Options {
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
 		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
-		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild, WithholdPartial: &o.WithholdPartial,
+		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild,
+		EmitPartial: &o.EmitPartial, WithholdPartial: &o.WithholdPartial,
 	}
 }
 

@@ -159,7 +159,7 @@ func (d *PlanDiff) baselineName() string {
 
 // Err returns the reason why the job would not start, or nil.
 func (d *PlanDiff) Err(allowDropped bool) error {
-	var rejected, other, dropped, stale []string
+	var rejected, other, dropped, stale, renamed []string
 	for _, c := range d.Changes {
 		line := c.errorPrefix()
 		switch {
@@ -178,15 +178,25 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 				details = ": " + strings.Join(c.Details, ", ")
 			}
 			dropped = append(dropped, "\n\t"+line+details)
+		case !allowDropped:
+			for _, l := range c.Lost {
+				if l.Hint != "" { // the program would continue a value from zero
+					renamed = append(renamed, "\n\t"+line+": "+l.String())
+				}
+			}
 		}
 	}
 	errs := []error{d.sqlError(allowDropped)}
 	if rejected != nil {
-		errs = append(errs, fmt.Errorf("this pipeline cannot read all of %s:%s\nrevert to the types and windows that it was saved with, or rename the transform (model.Name) to start it without that state: it then recomputes open windows from scratch, and their results replace those already emitted",
+		errs = append(errs, fmt.Errorf("this pipeline cannot read all of %s:%s\nrevert to the types and windows that it was saved with, or rename the transform (model.Name) to start it without that state: its open windows are then incomplete, and their results are withheld",
 			d.baselineName(), strings.Join(rejected, "")))
 	}
 	if stale != nil {
 		errs = append(errs, fmt.Errorf("this pipeline would not compute correct results from the tables in %s:%s", d.baselineName(), strings.Join(stale, "")))
+	}
+	if renamed != nil {
+		errs = append(errs, fmt.Errorf("fields of %s seem to have been renamed, and would lose their values:%s\nif the values may be lost, allow it (-allow-dropped-state)",
+			d.baselineName(), strings.Join(renamed, "")))
 	}
 	if other != nil {
 		errs = append(errs, d.changedIOError(strings.Join(other, "")))

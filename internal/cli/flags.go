@@ -56,11 +56,11 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
-	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", o.setCommitOrder)
+	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", setEither(o.CommitAfterUpload, o.CommitBeforeUpload))
 	listFlag(fs, o.Rebuild, "rebuild", "comma-separated `names` of transforms whose results are computed again from their tables, for changes that are not detected")
 	fs.BoolVar(o.ForbidRebuild, "forbid-rebuild", *o.ForbidRebuild, "refuse to start if results would have to be computed again from tables")
-	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of consumers of tables that start without a rebuild, although their results may be wrong")
-	fs.BoolVar(o.WithholdPartial, "withhold-partial", *o.WithholdPartial, "make an aggregation that is new on an existing stream withhold its incomplete first windows")
+	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of consumers of tables that start without a rebuild, and of new aggregations that emit incomplete windows, although their results may be wrong")
+	fs.BoolFunc("withhold-partial", "withhold the incomplete first windows of an aggregation that is new on an existing stream; with =false, they are emitted (default true)", setEither(o.WithholdPartial, o.EmitPartial))
 	CountFlag(fs, o.QuarantineAfter, "quarantine-after", "skip an element, and write it to a file or topic, after this `number` of failures; needs -state-dir or -runner=kafka; Flink needs -quarantine-dir, and skips only rows that a sink rejects (default never)", 0)
 	fs.StringVar(o.QuarantineDir, "quarantine-dir", *o.QuarantineDir, "`directory` for quarantined elements (default set-aside in -state-dir)")
 	fs.StringVar(o.Status, "status", *o.Status, "serve the status page, health checks, metrics and tables at this `address`, such as localhost:8080 (default none)")
@@ -208,8 +208,12 @@ func flagName(arg string) string {
 	return name
 }
 
-func (o Options) setCommitOrder(text string) error {
-	isAfter, err := strconv.ParseBool(text)
-	*o.CommitAfterUpload, *o.CommitBeforeUpload = isAfter, !isAfter
-	return err
+// setEither returns the function of a Boolean flag that is true by default, so that its false value needs a field of its own.
+func setEither(ifTrue, ifFalse *bool) func(string) error {
+	return func(text string) error {
+		value, err := strconv.ParseBool(text)
+		*ifTrue = value
+		*ifFalse = !value
+		return err
+	}
 }

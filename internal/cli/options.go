@@ -68,7 +68,7 @@ type Options struct {
 	Status, StateDir, Restore, CheckpointStorage, QuarantineDir                     *string
 	CommitAfterUpload, CommitBeforeUpload                                           *bool
 	AllowDroppedState, AllowChangedIO                                               *bool
-	AllowRepeatedOutput, ForbidRebuild, WithholdPartial                             *bool
+	AllowRepeatedOutput, ForbidRebuild, EmitPartial, WithholdPartial                *bool
 	Rebuild, AllowPartial                                                           *string
 
 	Progress     *func(runners.Report)
@@ -87,7 +87,8 @@ func NewOptions() Options {
 		ProgressEvery: new(10 * time.Second), StopTimeout: new(time.Duration),
 		CheckpointEvery: new(time.Duration), CheckpointPause: new(time.Duration), CheckpointTimeout: new(time.Duration),
 		Status: new(string), StateDir: new(string), Restore: new(string), CheckpointStorage: new(string), QuarantineDir: new(string),
-		CommitAfterUpload: new(bool), CommitBeforeUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool), WithholdPartial: new(bool),
+		CommitAfterUpload: new(bool), CommitBeforeUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool),
+		EmitPartial: new(bool), WithholdPartial: new(bool),
 		Rebuild: new(string), AllowPartial: new(string),
 		Progress: new(func(runners.Report)), Logger: new(*slog.Logger), Stop: new(<-chan struct{}), StatusAccess: new(status.Access),
 		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug),
@@ -111,7 +112,8 @@ func (o Options) Runner() direct.Runner {
 			Tolerate: *o.CheckpointFailures, Retain: *o.CheckpointRetain, Restore: *o.Restore, Memory: *o.StateMemory,
 			Storage: *o.CheckpointStorage, CommitAfterUpload: *o.CommitAfterUpload, CommitBeforeUpload: *o.CommitBeforeUpload,
 			AllowDropped: *o.AllowDroppedState, AllowChangedIO: *o.AllowChangedIO, AllowRepeatedOutput: *o.AllowRepeatedOutput,
-			Rebuild: *o.Rebuild, AllowPartial: *o.AllowPartial, ForbidRebuild: *o.ForbidRebuild, WithholdPartial: *o.WithholdPartial,
+			Rebuild: *o.Rebuild, AllowPartial: *o.AllowPartial, ForbidRebuild: *o.ForbidRebuild,
+			EmitPartial: *o.EmitPartial, WithholdPartial: *o.WithholdPartial,
 		},
 	}
 }
@@ -251,6 +253,7 @@ func (o Options) unusedOptions() []Setting {
 		SettingOf("forbid-rebuild", o.ForbidRebuild),
 		SettingOf("allow-partial", o.AllowPartial),
 		SettingOf("withhold-partial", o.WithholdPartial),
+		SettingOf("withhold-partial", o.EmitPartial),
 		SettingOf("quarantine-dir", o.QuarantineDir),
 	}
 }

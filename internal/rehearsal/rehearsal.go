@@ -123,7 +123,8 @@ func runToEnd(ctx context.Context, p *model.Pipeline, program direct.Runner, dir
 			Dir: protocol.StateDir(dir), Retain: 1, Memory: program.Checkpoints.Memory,
 			AllowDropped: program.Checkpoints.AllowDropped, AllowChangedIO: program.Checkpoints.AllowChangedIO,
 			Rebuild: program.Checkpoints.Rebuild, ForbidRebuild: program.Checkpoints.ForbidRebuild,
-			AllowPartial: program.Checkpoints.AllowPartial, WithholdPartial: program.Checkpoints.WithholdPartial,
+			AllowPartial: program.Checkpoints.AllowPartial,
+			EmitPartial:  program.Checkpoints.EmitPartial, WithholdPartial: program.Checkpoints.WithholdPartial,
 		},
 	}
 	job := runner.Start(ctx, p)

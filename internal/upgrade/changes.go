@@ -200,7 +200,8 @@ func (u *planner) checkNames(flag string, names []string) {
 		if !slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
 			edit, _ := u.boundedEdit(in)
 			bounded := edit != nil || slices.ContainsFunc(in.Labels, isSelection) // a restart may repeat the flag
-			return (in.isFromTable() || bounded && flag != "-rebuild") && slices.ContainsFunc(in.Edges, func(e Consumer) bool {
+			mayBePartial := bounded || aggregatesWindows(in.Node)
+			return (in.isFromTable() || mayBePartial && flag != "-rebuild") && slices.ContainsFunc(in.Edges, func(e Consumer) bool {
 				return isNamedBy(e.Node, []string{name}) && (flag == "-rebuild" || e == in.Consumer)
 			})
 		}) {

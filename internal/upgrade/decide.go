@@ -29,8 +29,8 @@ type Capabilities struct {
 	ForbidRebuild bool
 	// NoPrecautions omits the rebuilds for which no edit is certain. Their consumers are listed as unverified.
 	NoPrecautions bool
-	// WithholdPartial makes a new aggregation withhold the results of its incomplete windows.
-	WithholdPartial bool
+	// EmitPartial lets new aggregations emit the results of their incomplete windows.
+	EmitPartial bool
 }
 
 func (c Capabilities) mayRebuild() bool { return c.Rebuilds && !c.ForbidRebuild }
@@ -69,6 +69,8 @@ func Decide(old *Stored, job *Job, evidence Evidence, can Capabilities) Decision
 		u.reportUnreplayedTables()
 	}
 	u.refuseDoubleCounts()
+	u.refuseIncompleteWindows()
+	u.ignoreRenamesInRereadRows()
 	u.refuseLostWaitingElements()
 	if can.MovesState {
 		u.listWork()
@@ -126,7 +128,7 @@ func (u *planner) workOf(in *Input) Work {
 func (u *planner) outcomeOf(n *Node) Outcome {
 	o := Outcome{IsRebuilt: u.stale.isRebuilt(n), Partial: u.partial[n.Name], RetainsRows: u.retainsRows(n), HasZonedTimes: u.hasZonedTimes(n)}
 	if o.Partial == nil && !u.isNew(n) && !o.IsRebuilt {
-		o.Partial = u.savedTransforms[n.Name].Partial
+		o.Partial = u.earlierPartial(n)
 	}
 	return o
 }

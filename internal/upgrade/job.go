@@ -71,6 +71,8 @@ type Node struct {
 	IsMovable bool
 	// StartsWithSnapshot is set for the source of an SQL table that starts by reading all its rows from a database.
 	StartsWithSnapshot bool
+	// RereadsNewFields is set for a source that reads its table again when its row type gains a field.
+	RereadsNewFields bool
 
 	IsSink, TakesUpserts bool
 	// HasOwnName is set for a sink with a name of its own, such as a sink of sqlio.

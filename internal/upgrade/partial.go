@@ -19,7 +19,7 @@ func (u *planner) markPartialConsumers() {
 		for _, c := range in.Origins {
 			if until, missed := u.missedUntil(in, c); missed {
 				if u.partial[n.Name] == nil {
-					u.partial[n.Name] = &Partial{Until: int64(model.MinTimestamp), Withhold: u.can.WithholdPartial && u.isNew(n)}
+					u.partial[n.Name] = &Partial{Until: int64(model.MinTimestamp), Withhold: u.can.withholds() && u.mustWithhold(n)}
 				}
 				p := u.partial[n.Name]
 				p.Until = max(p.Until, int64(lastPartialStart(in.collection(), until)))
@@ -57,10 +57,27 @@ func (u *planner) missedUntil(in *Input, origin *Collection) (until model.Timest
 		return 0, false
 	case filled && origin.Global && in.collection().Global:
 		return 0, false
+	case !origin.Global && in.keepsWindows() && (filled || u.emitsWholeWindows(from)):
+		return 0, false
 	case filled: // only the windows that have expired are missing
 		return u.savedTransforms[from.Name].Progress.Out, true
 	}
 	return u.highestTimestamp(from), true
+}
+
+// keepsWindows reports whether the elements reach the input in the windows of their origins.
+func (in *Input) keepsWindows() bool {
+	return !slices.ContainsFunc(in.Edges, func(e Consumer) bool { return e.Node.Traits.Rewindows })
+}
+
+// emitsWholeWindows reports whether n had emitted either all results of a window or none at the checkpoint.
+func (u *planner) emitsWholeWindows(n *Node) bool {
+	saved := u.savedTransforms[n.Name]
+	firesOnce := n.Traits.AwaitsWindows && saved.Trigger == "" && saved.Lateness == 0
+
+	// The key groups of a Kafka application stop at different watermarks.
+	hasOneWatermark := u.can.withholds() && saved.Progress.IsKnown && !saved.Progress.IsMidway
+	return firesOnce && hasOneWatermark
 }
 
 // dependsOnEarlierChanges reports whether an input is a changelog whose consumer may need more than its current rows.

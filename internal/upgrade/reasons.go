@@ -10,6 +10,7 @@ const (
 		"to read all versions again, read them from a "
 	upgradeCommand  = `stop the workers, and run "millrace upgrade -dir DIR OLD [flags] -- NEW [flags]" with the command lines of an old and a new worker`
 	upgradeOrAccept = "workers do not rebuild state; " + upgradeCommand + "; or accept results that may be wrong "
+	orAcceptWindows = "or accept incomplete first windows (-allow-partial %q)"
 	orLoseWaiting   = "or accept their loss (-allow-partial %q)"
 	restoreFirst    = `restore the checkpoint with the program that has written it, stop that worker, and run "millrace upgrade -dir DIR OLD [flags] -- NEW [flags]"`
 )
@@ -132,6 +133,14 @@ var (
 	WithholdsWindows  = newReason("its results are complete for windows that start after %s; earlier windows are withheld")
 	IncompleteWindows = newReason("its results are complete only for windows that start after %s")
 	MissedVersions    = newReason(missedVersions + "source with a new name").inSQL(missedVersions + "table with a new name")
+
+	// Incomplete windows.
+	CannotWithhold = newReason("it is new, so its open windows lack the input from before the upgrade, and this runner cannot withhold their results")
+	StillWithholds = newReason("its open windows lack the input from before an upgrade, and this runner cannot withhold their results")
+
+	IncompleteWindowsAdvice = newReason("feed it from a source with a new name, which reads its input again; " + orAcceptWindows).
+				inSQL("declare its table again under a new name, which reads its input again; " + orAcceptWindows)
+	CloseWindowsAdvice = newReason("continue on the direct runner until those windows have closed; " + orAcceptWindows)
 
 	// Unverified results.
 	NotDeterministic = newReason("a function between the table and this consumer is not deterministic, so the stored rows were not applied again; " + deterministicAdvice)
@@ -292,7 +301,9 @@ var (
 	SavepointWasUnverified       = newReason("an earlier deployment could not be checked for edits")
 	StartWithoutSavepointAdvice  = newReason("start without the savepoint and read the input again; " +
 		"to accept the results as they are, restore with -allow-partial %q (distributed.Runner.AllowPartial)")
-	SavepointIsUnreadable = newReason("the state %s in the savepoint cannot be read: %s")
+	SavepointIsUnreadable    = newReason("the state %s in the savepoint cannot be read: %s")
+	SavepointHasRenamedField = newReason("a field seems to have been renamed, and would lose its values: %s; " +
+		"if they may be lost, allow it (-allow-dropped-state, or distributed.Runner.AllowDropped)")
 	SavepointHasMoreState = newReason("the savepoint has state that the program no longer has: %s; " +
 		"put it back, or allow it to be lost (-allow-dropped-state, or distributed.Runner.AllowDropped)")
 )

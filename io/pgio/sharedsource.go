@@ -111,6 +111,9 @@ func (s *sharedSource) newReader(positions []position, marked bool) *sharedReade
 	return r
 }
 
+// RereadsNewFields implements sourcegroup.Rereading.
+func (*sharedSource) RereadsNewFields() bool { return true }
+
 // NeedsSnapshot reports whether a table or a field is new, so that an upgrade postpones its corrections; see package
 // sourcegroup.
 func (s *sharedSource) NeedsSnapshot(saved []source.Split) bool {

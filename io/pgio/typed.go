@@ -28,6 +28,9 @@ func (s *cdcSource[T]) Replayable() bool        { return s.capture.Replayable() 
 func (s *cdcSource[T]) ReadSideEffects() string { return s.capture.ReadSideEffects() }
 func (s *cdcSource[T]) Acknowledges() bool      { return s.capture.Acknowledges() }
 
+// RereadsNewFields implements sourcegroup.Rereading.
+func (s *cdcSource[T]) RereadsNewFields() bool { return s.capture.storesRows }
+
 func (s *cdcSource[T]) Endpoint() outage.Endpoint { return s.capture.Endpoint() }
 
 func (s *cdcSource[T]) Acknowledge(ctx context.Context, left []source.Split) error {

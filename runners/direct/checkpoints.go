@@ -95,13 +95,15 @@ type Checkpoints struct {
 	// ForbidRebuild makes the job refuse to start if it would have to rebuild state or correct a sink.
 	ForbidRebuild bool
 	// AllowPartial is a comma-separated list of consumers of tables that are neither rebuilt nor corrected. Their results
-	// may then be wrong.
+	// may then be wrong. A new aggregation of a stream that it names emits its incomplete first windows.
 	//
 	// The next start without the name rebuilds the consumer's state if it can. A sink never receives the omitted
 	// corrections, and stays unverified.
 	AllowPartial string
-	// WithholdPartial makes an aggregation that this start adds to an existing stream withhold its first windows, which
-	// lack the earlier input. The setting is saved with the aggregation.
+	// EmitPartial lets an aggregation that an upgrade adds to an existing stream emit its first windows, which lack the
+	// earlier input. By default they are withheld. The setting is saved with the aggregation.
+	EmitPartial bool
+	// WithholdPartial overrides EmitPartial.
 	WithholdPartial bool
 
 	// Deprecated: Use Storage.
@@ -144,8 +146,9 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 		Tolerate: c.Tolerate, Retain: positiveOrDefault(c.Retain, 2), Memory: c.Memory,
 		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.commitsAfterUpload(), AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
 		AllowRepeatedOutput: c.AllowRepeatedOutput,
-		Rebuild:             splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild, WithholdPartial: c.WithholdPartial,
-		FS: c.fs, UploadBackoff: c.uploadBackoff, IsOffline: r.stopsBeforeReading,
+		Rebuild:             splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild,
+		EmitPartial: c.EmitPartial && !c.WithholdPartial,
+		FS:          c.fs, UploadBackoff: c.uploadBackoff, IsOffline: r.stopsBeforeReading,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, CallWait: positiveOrDefault(r.StopTimeout/2, 5*time.Second), Host: host, Log: log,
 		Clock: env.NewClock(host, r.readClock, log), // shared, so that processing time is continuous across attempts

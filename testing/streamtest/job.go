@@ -173,10 +173,11 @@ func parseUpgradeFlags(args []string) (c direct.Checkpoints, err error) {
 	flags.BoolVar(&c.AllowDropped, "allow-dropped-state", false, "")
 	flags.BoolVar(&c.AllowChangedIO, "allow-changed-io", false, "")
 	flags.BoolVar(&c.ForbidRebuild, "forbid-rebuild", false, "")
-	flags.BoolVar(&c.WithholdPartial, "withhold-partial", false, "")
+	withholds := flags.Bool("withhold-partial", true, "")
 	flags.StringVar(&c.Rebuild, "rebuild", "", "")
 	flags.StringVar(&c.AllowPartial, "allow-partial", "", "")
 	if flags.Parse(args) == nil && flags.NArg() == 0 {
+		c.EmitPartial = !*withholds
 		return c, nil
 	}
 	var names []string

@@ -100,6 +100,7 @@ func (o Options) directOnlySettings() []cli.Setting {
 		cli.SettingOf("rebuild", o.Rebuild),
 		cli.SettingOf("allow-partial", o.AllowPartial),
 		cli.SettingOf("withhold-partial", o.WithholdPartial),
+		cli.SettingOf("withhold-partial", o.EmitPartial),
 		cli.SettingOf("source-batch", o.SourceBatch),
 		cli.SettingOf("state-memory", o.StateMemory),
 		cli.SettingOf("stop-timeout", o.StopTimeout),

@@ -36,7 +36,7 @@ func (j *Job) checkHeader(s *plan.Stage, saved, current *logIdentity, upgrades [
 	}
 
 	// Every key group of every stage is checked, and most headers are unchanged.
-	losesState := slices.ContainsFunc(upgrades, func(u schema.Upgrade) bool { return u.Incompatible != nil || len(u.Dropped) > 0 })
+	losesState := slices.ContainsFunc(upgrades, func(u schema.Upgrade) bool { return u.Incompatible != nil || len(u.Dropped)+len(u.Lost) > 0 })
 	if !losesState && bytes.Equal(saved.encode(), current.encode()) {
 		return nil
 	}
@@ -59,6 +59,11 @@ func (j *Job) checkHeader(s *plan.Stage, saved, current *logIdentity, upgrades [
 			return RefusedError(cmp.Or(explain.Note(c.Subject), c.Name) + ": " + explain.Refusal(c))
 		case c.Verdict == upgrade.Dropped && !j.AllowDropped:
 			return j.refusedFor(s, upgrade.SavepointHasMoreState, explain.Refusal(c))
+		}
+		for _, l := range c.Lost {
+			if l.Hint != "" && c.Subject == nil && !j.AllowDropped {
+				return j.refusedFor(s, upgrade.SavepointHasRenamedField, l.Field+"; "+l.Hint)
+			}
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/runner/blocks"
@@ -12,8 +13,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// runJobVersion runs one element through a version of a job whose state cell has type S, and returns the extended log.
-func runJobVersion[S any](t *testing.T, log []byte, change func(*S)) []byte {
+// jobVersion returns a version of a job whose state cell has type S.
+func jobVersion[S any](t *testing.T, change func(*S)) *blocks.Job {
 	t.Helper()
 	var p model.Pipeline
 	cell := state.NewValue[S]("cell")
@@ -27,6 +28,13 @@ func runJobVersion[S any](t *testing.T, log []byte, change func(*S)) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return j
+}
+
+// runJobVersion runs one element through that version, and returns the extended log.
+func runJobVersion[S any](t *testing.T, log []byte, change func(*S)) []byte {
+	t.Helper()
+	j := jobVersion(t, change)
 	task, err := j.Open(t.Context(), 1, 0, log)
 	if err != nil {
 		t.Fatal(err)
@@ -56,5 +64,24 @@ func TestASavepointKeepsTheValuesOfRenamedFields(t *testing.T) {
 	}
 	if want := []swapped{{20, 10}, {21, 10}}; !slices.Equal(seen, want) {
 		t.Errorf("got %v, want %v", seen, want)
+	}
+}
+
+func TestASavepointIsRefusedIfAFieldIsRenamedWithoutATag(t *testing.T) {
+	type before struct{ Count, Total int }
+	type after struct{ Count, Sum int }
+	log := runJobVersion(t, nil, func(s *before) { s.Total = 10 })
+	j := jobVersion(t, func(*after) {})
+	if _, err := j.Open(t.Context(), 1, 0, log); err == nil || !strings.Contains(err.Error(), "was=Total") {
+		t.Fatalf("got the error %v", err)
+	}
+
+	j.AllowDropped = true
+	task, err := j.Open(t.Context(), 1, 0, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := task.Close(); err != nil {
+		t.Fatal(err)
 	}
 }

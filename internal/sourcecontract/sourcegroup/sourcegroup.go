@@ -36,6 +36,12 @@ type Snapshotting interface {
 	NeedsSnapshot(saved []source.Split) bool
 }
 
+// A Rereading source may restore the values of a field that its stored rows lack.
+type Rereading interface {
+	// RereadsNewFields reports whether the source reads all rows again after an upgrade has added or renamed a field.
+	RereadsNewFields() bool
+}
+
 // A Widening member keeps its position when an edit adds a column, and reads its table again.
 type Widening interface {
 	// ExpectWidening is called after BeginAttempt. It reports whether the member starts with that read, given its saved splits.

@@ -19,8 +19,8 @@ import (
 // Options lists the changes that the user allows.
 type Options struct {
 	// These are the fields of [upgrade.Capabilities].
-	AllowChangedIO, ForbidRebuild, NoPrecautions, WithholdPartial bool
-	Rebuild, AllowPartial                                         []string
+	AllowChangedIO, ForbidRebuild, NoPrecautions, EmitPartial bool
+	Rebuild, AllowPartial                                     []string
 
 	// NoReplay is set if Kafka workers restore the checkpoint, and so its tables are not replayed.
 	NoReplay bool
@@ -34,7 +34,7 @@ func (o Options) capabilities() upgrade.Capabilities {
 	return upgrade.Capabilities{
 		MovesState: true, Rebuilds: !o.NoReplay, ForApplication: o.Application.Name != "",
 		AllowChangedIO: o.AllowChangedIO, Rebuild: o.Rebuild, AllowPartial: o.AllowPartial,
-		ForbidRebuild: o.ForbidRebuild, NoPrecautions: o.NoPrecautions, WithholdPartial: o.WithholdPartial,
+		ForbidRebuild: o.ForbidRebuild, NoPrecautions: o.NoPrecautions, EmitPartial: o.EmitPartial,
 	}
 }
 

@@ -78,6 +78,10 @@ func (d describer) describeNode(n *model.Node, step lineage.TransformNode) *upgr
 		IsUnusedHelper: isUnusedHelper(n),
 		IsMovable:      engine.MovableSourceOf(n) != nil,
 	}
+	if spec, isSource := n.Spec.(engine.SourceSpec); isSource {
+		s, ok := source.As[sourcegroup.Rereading](spec.Reads())
+		out.RereadsNewFields = ok && s.RereadsNewFields()
+	}
 	for _, c := range n.Outputs {
 		out.Outputs = append(out.Outputs, &upgrade.Collection{
 			Producer: out, Strategy: c.Windowing.Strategy, Global: IsGlobal(c), Late: c.Late, Unbounded: c.Unbounded,

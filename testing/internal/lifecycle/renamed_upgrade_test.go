@@ -93,15 +93,22 @@ func sizesVersion[S sizes[S], K comparable](key func(string) K) version {
 	}}
 }
 
-func (v version) diff(t *testing.T, folder string) *runners.PlanDiff {
+func (v version) planDiff(t *testing.T, folder string) *runners.PlanDiff {
 	t.Helper()
 	var p model.Pipeline
 	v.build(folder, transforms.Map(crashInput(&p, folder), func(w string) string { return w }, model.Name("watch")))
 	diff, err := millrace.Diff(t.Context(), &p, checkpointingOptions(folder))
-	if err == nil {
-		err = diff.Err(false)
-	}
 	if err != nil {
+		t.Fatal(err)
+	}
+	return diff
+}
+
+// diff is like planDiff, but fails if the job would not start.
+func (v version) diff(t *testing.T, folder string) *runners.PlanDiff {
+	t.Helper()
+	diff := v.planDiff(t, folder)
+	if err := diff.Err(false); err != nil {
 		t.Fatal(err)
 	}
 	return diff
@@ -134,11 +141,11 @@ func TestRenamedFieldsKeepTheirValues(t *testing.T) {
 	}
 }
 
-func TestARenameWithoutATagIsALossOnce(t *testing.T) {
+func TestARenameWithoutATagMustBeAllowedOnce(t *testing.T) {
 	folder := fixture(t, 10_000)
 	sizesVersion[sizes1](key1).runAWhile(t, folder)
 	untagged := sizesVersion[sizes4](key2)
-	diff := untagged.diff(t, folder)
+	diff := untagged.planDiff(t, folder)
 	got := fmt.Sprint(diff, diff.Lost())
 	for _, want := range []string{
 		"\n        the key: the field Text was called Word\n",
@@ -151,7 +158,15 @@ func TestARenameWithoutATagIsALossOnce(t *testing.T) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}
 	}
-	untagged.runAWhile(t, folder)
+
+	o := checkpointingOptions(folder)
+	if err := untagged.run(t, folder, o, 200); err == nil || !strings.Contains(err.Error(), "give it the tag `millrace:\"was=N\"`") {
+		t.Fatalf("the job has ended with %v", err)
+	}
+	o.AllowDroppedState = true
+	if err := untagged.run(t, folder, o, 200); !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
 	if err := untagged.diff(t, folder).Lost(); err != nil {
 		t.Errorf("the next deployment still reports lost state: %v", err)
 	}

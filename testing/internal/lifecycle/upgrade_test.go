@@ -151,6 +151,7 @@ func TestUnclaimedStateIsDroppedOnlyIfAllowed(t *testing.T) {
 	}
 	o := checkpointingOptions(folder)
 	o.AllowDroppedState = true
+	o.EmitPartial = true
 	if err := renamed.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}

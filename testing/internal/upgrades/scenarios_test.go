@@ -257,7 +257,7 @@ func TestAJoinWithAStreamIsNotRebuilt(t *testing.T) {
 func TestANewWindowOnAStreamIsPartial(t *testing.T) {
 	for _, withhold := range []bool{false, true} {
 		w := newWorld(t)
-		w.runner.Checkpoints.WithholdPartial = withhold
+		w.runner.Checkpoints.EmitPartial = !withhold
 		for range 13 { // the watermark is at 2 s, and the last element at 12 s
 			w.add("clicks", 0, 1)
 		}
@@ -272,7 +272,7 @@ func TestANewWindowOnAStreamIsPartial(t *testing.T) {
 		for range 7 {
 			w.add("clicks", 0, 1)
 		}
-		w.runner.Checkpoints.WithholdPartial, w.ended = false, true
+		w.runner.Checkpoints.EmitPartial, w.ended = false, true
 		report := w.mustRun(v2)
 		if len(report.Partial) != 1 || report.Partial[0].Name != "clicks per window" || (report.Partial[0].Withheld == 1) != withhold {
 			t.Errorf("the report has %+v", report.Partial)
@@ -283,6 +283,41 @@ func TestANewWindowOnAStreamIsPartial(t *testing.T) {
 			w.db("counts").want(0, 2, 0, 5)
 		}
 	}
+}
+
+// A window that the existing aggregation has not emitted yet reaches the new one whole.
+func TestANewAggregationOfWholeWindowsWithholdsNothing(t *testing.T) {
+	w := newWorld(t)
+	for range 13 {
+		w.add("clicks", 0, 1)
+	}
+	version := func(extended bool) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			windows := transforms.Window(w.stream(p, "clicks"), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
+			if perUser := sum(windows, "per user"); extended {
+				w.count(total(perUser, "all"), "all")
+			}
+		}
+	}
+	w.mustRun(version(false))
+	w.ended = true
+	w.mustRun(version(true))
+	w.db("all").want(0, 13)
+}
+
+func TestALaterStartCanEndTheWithholding(t *testing.T) {
+	w := newWorld(t)
+	w.add("clicks", 0, 1)
+	w.mustRun(func(p *model.Pipeline) { w.stream(p, "clicks") })
+	v2 := func(p *model.Pipeline) {
+		w.count(sum(transforms.Window(w.stream(p, "clicks"), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}), "per minute"), "counts")
+	}
+	w.add("clicks", 0, 2)
+	w.mustRun(v2)
+	w.runner.Checkpoints.AllowPartial = "per minute"
+	w.ended = true
+	w.mustRun(v2)
+	w.db("counts").want(0, 2)
 }
 
 // The open windows of a retracting aggregation fill its new consumers, which would otherwise receive unmatched retractions.

@@ -41,7 +41,7 @@ import (
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 
-// A Config configures checkpointing. The fields from Dir to WithholdPartial correspond to direct.Checkpoints, with
+// A Config configures checkpointing. The fields from Dir to EmitPartial correspond to direct.Checkpoints, with
 // defaults applied.
 type Config struct {
 	Dir                                             string
@@ -52,7 +52,7 @@ type Config struct {
 	CommitAfterUpload, AllowDropped, AllowChangedIO bool
 	AllowRepeatedOutput                             bool
 	Rebuild, AllowPartial                           []string
-	ForbidRebuild, WithholdPartial                  bool
+	ForbidRebuild, EmitPartial                      bool
 
 	// IsOffline is set if the job only upgrades its state.
 	IsOffline bool

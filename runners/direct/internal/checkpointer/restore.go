@@ -47,7 +47,7 @@ func Diff(ctx context.Context, cfg Config) (*runners.PlanDiff, error) {
 
 // compare compares the plan with a checkpoint's manifest.
 func (h *JobState) compare(in checkpoint.Inspection) (*compat.Upgrade, error) {
-	o := compat.Options{AllowChangedIO: h.AllowChangedIO, Rebuild: h.Rebuild, AllowPartial: h.AllowPartial, WithholdPartial: h.WithholdPartial}
+	o := compat.Options{AllowChangedIO: h.AllowChangedIO, Rebuild: h.Rebuild, AllowPartial: h.AllowPartial, EmitPartial: h.EmitPartial}
 	o.Program = h.program
 	o.Application = h.application
 	o.NoPrecautions = h.failedPrecautions > 1 // the first failure may be transient

@@ -2,6 +2,7 @@ package csvio_test
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -64,7 +65,7 @@ func commitOneRow[T any](t *testing.T, path string, opts csvio.WriteOptions, res
 	must(s.Commit(t.Context(), []sink.Committable{{Shard: shard, Data: data}}))
 }
 
-func TestAResumedSinkWarnsOfAnotherHeader(t *testing.T) {
+func TestAResumedSinkLogsAnotherHeader(t *testing.T) {
 	log := logtest.Capture(t)
 	for _, suffix := range []string{".csv", ".csv.gz", ".csv.zst"} {
 		path := filepath.Join(t.TempDir(), "out")
@@ -88,8 +89,15 @@ func TestAResumedSinkWithoutAHeaderCountsColumns(t *testing.T) {
 		commitOneRow(t, path, opts, false, row)
 		commitOneRow(t, path, opts, true, row)
 		log.Want("INFO")
-		commitOneRow(t, path, opts, true, struct{ A, B, C string }{})
-		log.Want("number of columns")
+
+		wider := csvio.Sink[struct{ A, B, C string }](path, opts)
+		for range 2 {
+			_, err := wider.Open(t.Context(), sink.Shard{Of: 1, Resumed: true, Owner: "0123456789abcdef"})
+			if err == nil || !strings.Contains(err.Error(), "another number of columns") {
+				t.Errorf("got %v", err)
+			}
+		}
+		commitOneRow(t, path+"-wider", opts, true, struct{ A, B, C string }{})
 	}
 }
 

@@ -43,8 +43,8 @@ type Follow struct {
 	// AssumeComplete declares that a writer never pauses for Settle within a line, as when finished files are moved
 	// into the directory. An unterminated last line is then read after Settle.
 	AssumeComplete bool
-	// Reread reads a rewritten file from the beginning, instead of failing the job. Use it if repeated rows are
-	// harmless, as in a table with a key, or if a rewritten file has only new rows, as a log that is rotated without a copy.
+	// Reread reads a rewritten or copied file from the beginning, instead of failing the job. Use it if repeated rows
+	// are harmless, as in a table with a key, or if a rewritten file has only new rows, as a log that is rotated without a copy.
 	Reread bool
 	// Delay is the minimum lag of the watermark behind the wall clock, in addition to OutOfOrderness. It keeps one
 	// writer's lines from making those of a slower writer late, and never advances the watermark. 0 means one minute, or

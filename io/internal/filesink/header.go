@@ -3,22 +3,22 @@ package filesink
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
 )
 
 // maxFirstRowBytes limits the data for [Files.HasOtherColumns].
 const maxFirstRowBytes = 1 << 20
 
-// warnOfChangedColumns compares the columns with those of the latest file of a resumed job. Describe omits the columns,
-// because changing them is a valid edit.
-func (s *Files) warnOfChangedColumns(ctx context.Context, names *fileNaming) {
+// checkColumns compares the columns with those of the latest file of a resumed job. Describe omits the columns, because
+// changing them is a valid edit if each file has a header.
+func (s *Files) checkColumns(ctx context.Context, names *fileNaming) error {
 	latest := s.parts.takeLatestFile()
 	switch {
 	case latest == "":
@@ -27,24 +27,30 @@ func (s *Files) warnOfChangedColumns(ctx context.Context, names *fileNaming) {
 	case len(s.Header) > 0:
 		s.compareHeader(ctx, names, latest)
 	}
+
+	// Only the first writer receives the latest file, but the others and all later attempts must fail too.
+	if path := s.fileWithOtherColumns.Load(); path != nil {
+		return fmt.Errorf("%s has another number of columns than the sink now writes, and no header that shows it; "+
+			"undo the edit, or write to another path and start once with -allow-changed-io", *path)
+	}
+	return nil
 }
 
 func (s *Files) compareFirstRow(ctx context.Context, names *fileNaming, latest string) {
-	log := ctxlog.FromContext(ctx).With("earlier file", names.path(latest))
 	start, err := readStart(ctx, names.dest, latest, s.compression(), maxFirstRowBytes)
 	if err == nil && s.HasOtherColumns(start) {
-		warncode.OutputColumnsChanged.Report(ctxlog.WithLogger(ctx, log), latest).Warn("the number of columns of a sink has changed, and its files have no header that shows it", "to do", "write to another path")
+		s.fileWithOtherColumns.Store(new(names.path(latest)))
 		return
 	}
-	log.Info("the files of a sink have no header, so reordered or replaced columns are not detected")
+	ctxlog.FromContext(ctx).Info("the files of a sink have no header, so reordered or replaced columns are not detected", "earlier file", names.path(latest))
 }
 
 func (s *Files) compareHeader(ctx context.Context, names *fileNaming, latest string) {
 	// An error is ignored, because consumers may remove the files.
 	start, err := readStart(ctx, names.dest, latest, s.compression(), len(s.Header))
 	if err == nil && !bytes.Equal(start, s.Header) {
-		warncode.OutputColumnsChanged.Report(ctx, names.path(latest)).Warn("the columns of a sink have changed, so its files have different headers", "earlier file", names.path(latest),
-			"header", string(bytes.TrimSpace(s.Header)), "to do", "read the files by column name, or write to another path")
+		ctxlog.FromContext(ctx).Info("the columns of a sink have changed; read its files by column name",
+			"earlier file", names.path(latest), "header", string(bytes.TrimSpace(s.Header)))
 	}
 }
 

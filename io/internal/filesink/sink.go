@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
@@ -76,6 +77,8 @@ type Files struct {
 	// still resume from checkpoints taken before this field existed.
 	windowZone *time.Location
 	parts      partNumberTracker
+
+	fileWithOtherColumns atomic.Pointer[string] // see checkColumns
 	// The destination is created once, so that a bucket reuses its connections.
 	destOnce sync.Once
 	dest     destination
@@ -279,8 +282,7 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 		w.shardWriters = append(w.shardWriters, f)
 	}
 	if shard.Resumed {
-		s.warnOfChangedColumns(ctx, names)
-		return w, nil
+		return w, s.checkColumns(ctx, names)
 	}
 	if w.replacedFiles, err = s.existingOutput(ctx, names); shard.Index > 0 {
 		w.replacedFiles = nil // only the first writer removes existing output

@@ -44,7 +44,7 @@ func (b *bucketStore) list(ctx context.Context, pattern string, _ bool) (found [
 		literal = names[:at]
 	}
 	segments, isDir := strings.Split(names, "/"), false
-	for f, err := range b.bucket.List(ctx, literal) {
+	for f, err := range b.bucket.List(ctx, b.listablePrefix(literal)) {
 		switch {
 		case err != nil:
 			return nil, err
@@ -60,6 +60,15 @@ func (b *bucketStore) list(ctx context.Context, pattern string, _ bool) (found [
 	}
 	slices.SortFunc(found, func(x, y Info) int { return strings.Compare(x.Path, y.Path) })
 	return found, nil
+}
+
+// listablePrefix cuts a prefix before the first character that the Azure driver escapes. A listing by the escaped prefix
+// would omit the objects that other tools have written.
+func (b *bucketStore) listablePrefix(prefix string) string {
+	if at := strings.IndexFunc(prefix, isEscapedOnAzure); at >= 0 && strings.HasPrefix(b.root, "azblob://") {
+		return prefix[:at]
+	}
+	return prefix
 }
 
 // listDir returns no files. Followed sources use it to find files renamed by log rotation, and objects are never
@@ -90,14 +99,14 @@ func (b *bucketStore) statObject(at string) (objectstore.File, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	f, err := b.bucket.Stat(ctx, name)
-	escaped := strings.IndexFunc(name, isEscapedOnAzure)
-	if !isNotExist(err) || escaped < 0 || !strings.HasPrefix(b.root, "azblob://") {
+	prefix := b.listablePrefix(name)
+	if !isNotExist(err) || prefix == name {
 		return f, err
 	}
 	// If another tool created an object whose name has a character that the Azure driver escapes, the driver lists the
 	// object, but Stat looks up the escaped name and fails. Report an error, because a source that follows its files
 	// would otherwise treat the object as deleted and skip it.
-	for listed, err := range b.bucket.List(ctx, name[:escaped]) {
+	for listed, err := range b.bucket.List(ctx, prefix) {
 		if err != nil {
 			return f, err
 		}
@@ -105,7 +114,7 @@ func (b *bucketStore) statObject(at string) (objectstore.File, error) {
 			continue
 		}
 		if f, err = b.bucket.Stat(ctx, name); isNotExist(err) { // retry, because the object may have been created since the first Stat
-			err = fmt.Errorf("%q exists, but the Azure driver cannot open names that contain %q; rename the object, or exclude it from the pattern", at, name[escaped])
+			err = fmt.Errorf("%q exists, but the Azure driver cannot open names that contain %q; rename the object, or exclude it from the pattern", at, name[len(prefix)])
 		}
 		return f, err
 	}

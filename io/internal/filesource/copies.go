@@ -133,6 +133,18 @@ func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, c
 	return nil, true
 }
 
+// acceptsCopy reports whether s may be read although it begins like another file that still exists. Otherwise it fails the scan.
+func (l *directoryScan) acceptsCopy(s, original *scannedFile) bool {
+	if l.options.Reread {
+		l.log.Info("a file begins like another existing file; reading both", "file", s.Path, "like", original.Path)
+		return true
+	}
+	l.markUnclassified(s.ID)
+	l.err = changedErrorf("%s begins like %s, so reading it could repeat rows; if it is a copy, move it out of the pattern; "+
+		"if its rows are new, or repeated rows are harmless, set %s", s.Path, original.Path, l.files.language().Pick("Follow.Reread", "reread"))
+	return false
+}
+
 // comparedLength returns the offset up to which a possible copy, s, is compared with its possible original, o.
 func comparedLength(o, s *scannedFile) int64 {
 	n := o.sizeWithoutTrailingNULs

@@ -432,8 +432,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*track
 		l.markUnclassified(s.ID)
 		return false
 	case original != nil && s.matchesPattern:
-		l.warn(warncode.FilesMisselected, s.ID, "a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
-		return true
+		return l.acceptsCopy(s, original)
 	}
 	return original == nil
 }

@@ -237,7 +237,6 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	s.warnOfEscapedPrefix(ctx)
 	if !s.Bounded() {
 		return []source.Split{{ID: followedSplitID, Position: stored.Encode(newLedger())}}, nil
 	}

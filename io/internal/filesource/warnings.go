@@ -2,10 +2,8 @@ package filesource
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -37,20 +35,6 @@ func (c *Cursor) misreadsUTF8() bool {
 		text = text[:len(text)-1]
 	}
 	return utf8.Valid(text) && utf8.RuneCount(text) < len(text)
-}
-
-// hasEscapedPrefix reports whether the Azure driver escapes the prefix by which it lists the objects of a pattern.
-func hasEscapedPrefix(pattern string) bool {
-	prefix := pattern[:strings.IndexAny(pattern+"*", "*?[")]
-	isEscaped := func(c rune) bool { return c < ' ' || strings.ContainsRune("%#\"\\\x7f", c) }
-	return strings.HasPrefix(prefix, "azblob://") && strings.ContainsFunc(prefix, isEscaped)
-}
-
-func (s *Files) warnOfEscapedPrefix(ctx context.Context) {
-	if pattern := s.pattern(); hasEscapedPrefix(pattern) {
-		warncode.FilesMisselected.Report(ctx, pattern).Warn("the Azure driver escapes a character of the pattern, so objects that other tools wrote are not found",
-			"pattern", pattern, "to do", `unless Millrace wrote the objects, give them names without %, #, ?, " and \`)
-	}
 }
 
 // warnOfRemovalDuringPause warns if the newest file has disappeared during a long pause between scans. Retention removes

@@ -17,6 +17,11 @@ import (
 // failsAsRewritten checks that the reader emits nothing, and fails within three minutes because of the named file.
 func (w *followFixture) failsAsRewritten(name string) {
 	w.Helper()
+	w.failsWith(w.path(name) + " was rewritten")
+}
+
+func (w *followFixture) failsWith(text string) {
+	w.Helper()
 	for range 18 {
 		w.now = w.now.Add(10 * time.Second)
 		_, err := w.step()
@@ -24,7 +29,7 @@ func (w *followFixture) failsAsRewritten(name string) {
 		if err == nil {
 			continue
 		}
-		if !errors.Is(err, source.ErrChanged) || !strings.Contains(err.Error(), w.path(name)+" was rewritten") {
+		if !errors.Is(err, source.ErrChanged) || !strings.Contains(err.Error(), text) {
 			w.Fatal(err)
 		}
 		w.log.Reset()

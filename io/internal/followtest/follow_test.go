@@ -244,14 +244,15 @@ func TestFilesWithEqualPrefixesAreDistinguished(t *testing.T) {
 	})
 }
 
-func TestACopyThatStaysIsReadWithAWarning(t *testing.T) {
+func TestACopyThatStaysIsReadOnlyWithReread(t *testing.T) {
 	withAndWithoutRestarts(t, func(w *followFixture) {
 		w.text("*", textio.Options{})
 		w.add("a", "1\n")
 		w.add("a.gz", gz("1\n"))
 		w.reads("1")
+		w.failsWith(w.path("a.gz") + " begins like " + w.path("a"))
+		w.reopenWith(func() { w.text("*", textio.Options{Follow: &files.Follow{Reread: true}}) })
 		w.settles("1")
-		w.warned("code=files-misselected", "begins like another existing file", "a.gz")
 	})
 }
 

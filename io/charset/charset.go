@@ -5,12 +5,14 @@ package charset
 import (
 	"bytes"
 	"fmt"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/transform"
 )
 
 // An Encoding is a character encoding. A file's byte order mark overrides it, except that [Bytes] ignores a UTF-16
-// mark.
+// mark. [Named] returns the encodings that have no constant.
 type Encoding uint8
 
 const (
@@ -29,17 +31,15 @@ const (
 	UTF16BE
 )
 
-var encodingNames = [...]string{"auto", "bytes", "Latin-1", "Windows-1252", "UTF-16LE", "UTF-16BE"}
-
 func (e Encoding) String() string {
 	if e.Valid() {
-		return encodingNames[e]
+		return nameOf(e)
 	}
 	return fmt.Sprintf("Encoding(%d)", uint8(e))
 }
 
 // Valid reports whether e is one of the encodings of this package.
-func (e Encoding) Valid() bool { return int(e) < len(encodingNames) }
+func (e Encoding) Valid() bool { return int(e) < len(codecs) }
 
 // OfHead returns the encoding indicated by the byte order mark in a file's first bytes, and the length of that mark.
 // The length is 0 if the file has no mark. UTF-8 is reported as Auto. The first three bytes are enough.
@@ -55,46 +55,46 @@ func OfHead(head []byte) (e Encoding, bomLength int) {
 	return Auto, 0
 }
 
-// windows1252 maps the bytes 0x80 to 0x9f. All other bytes are as in Latin-1.
-var windows1252 = []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")
-
-// AppendUTF8 converts text from e to UTF-8 and appends it to dst. An incomplete UTF-16 character becomes U+FFFD.
+// AppendUTF8 converts text from e to UTF-8 and appends it to dst. An invalid character becomes U+FFFD.
 // Auto and Bytes append text unchanged.
 func (e Encoding) AppendUTF8(dst, text []byte) []byte {
-	switch e {
-	case Latin1, Windows1252:
-		for _, c := range text {
-			r := rune(c)
-			if e == Windows1252 && c >= 0x80 && c <= 0x9f {
-				r = windows1252[c-0x80]
-			}
-			dst = utf8.AppendRune(dst, r)
-		}
-		return dst
-	case UTF16LE:
-		return appendUTF16(dst, text, 0)
-	case UTF16BE:
-		return appendUTF16(dst, text, 1)
+	if !e.Valid() || codecs[e] == nil {
+		return append(dst, text...)
 	}
-	return append(dst, text...)
+	dst, _, _ = transform.Append(codecs[e].NewDecoder(), dst, text) // decoders replace invalid text, and do not fail
+	return dst
 }
 
-// appendUTF16 converts UTF-16 text; low is the index of the low byte in each code unit.
-func appendUTF16(dst, text []byte, low int) []byte {
-	unit := func(b []byte) rune { return rune(b[low]) | rune(b[1-low])<<8 }
-	for ; len(text) >= 2; text = text[2:] {
-		r := unit(text)
-		if utf16.IsSurrogate(r) && len(text) >= 4 {
-			if r = utf16.DecodeRune(r, unit(text[2:])); r != utf8.RuneError {
-				text = text[2:]
-			}
-		}
-		dst = utf8.AppendRune(dst, r)
+// Decode is like [Encoding.AppendUTF8], but an invalid character becomes the byte 0xff, so that it is invalid in UTF-8
+// too. The second result is false if there is such a character.
+//
+// Not for users.
+func (e Encoding) Decode(dst, text []byte) (_ []byte, valid bool) {
+	start := len(dst)
+	dst = e.AppendUTF8(dst, text)
+	decoded := dst[start:]
+	replacement := []byte("\ufffd")
+	if !e.Valid() || codecs[e] == nil || !bytes.Contains(decoded, replacement) {
+		return dst, true
 	}
-	if len(text) > 0 {
-		dst = utf8.AppendRune(dst, utf8.RuneError)
+
+	// UTF-16 and GB18030 can also encode U+FFFD itself.
+	if original, err := codecs[e].NewEncoder().Bytes(decoded); err == nil && bytes.Equal(original, text) {
+		return dst, true
 	}
-	return dst
+	return append(dst[:start], bytes.ReplaceAll(decoded, replacement, []byte{0xff})...), false
+}
+
+// ReusesASCII reports whether a code unit of a longer character can equal an ASCII character, as the second byte of 表
+// in Shift_JIS equals a backslash. Only line endings can be found in such text before it is converted.
+//
+// Not for users.
+func (e Encoding) ReusesASCII() bool {
+	if e <= UTF16BE || !e.Valid() {
+		return false
+	}
+	_, isSingleByte := codecs[e].(*charmap.Charmap)
+	return !isSingleByte && codecs[e] != japanese.EUCJP
 }
 
 // A LineEnd specifies a file's line ending.

@@ -25,7 +25,8 @@ type decoder struct {
 	columnBindings []columnBinding
 	partitions     []partitionFieldBinding
 	row            reflect.Value
-	review         review
+	// checkedRows counts the rows that were checked for apostrophes.
+	checkedRows int
 	// floatColumns lists the columns whose periods may separate thousands.
 	floatColumns []int
 }
@@ -57,7 +58,6 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 			continue
 		}
 		dec.parser.neededFields = append(dec.parser.neededFields, columns[i])
-		dec.review.columns = append(dec.review.columns, reviewOfField(f, columns[i], names[columns[i]], row.FieldByIndex(f.index)))
 		set := f.codec.newSetter(row.FieldByIndex(f.index))
 		if f.codec.isNumber {
 			set = d.numberFormat.wrapSetter(set, f.codec.isInteger)
@@ -79,9 +79,6 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 func (d *decoder) next() error {
 	for {
 		if err := d.parser.next(); err != nil {
-			if err == io.EOF {
-				d.review.conclude()
-			}
 			return err
 		}
 		if len(d.parser.fields) != d.parser.expectedFieldCount && len(bytes.Trim(d.parser.record, " \x1a")) == 0 {
@@ -91,8 +88,8 @@ func (d *decoder) next() error {
 		if err == nil && d.floatColumns != nil {
 			err = d.checkPeriods()
 		}
-		if err == nil && d.review.isDue() {
-			d.review.examine()
+		if err == nil && d.checkedRows < apostropheRows {
+			err = d.checkApostrophes()
 		}
 		if err == nil || d.parser.keepEmptyRows || !d.parser.hasOnlySeparators(d.parser.record) {
 			return err
@@ -165,7 +162,8 @@ func (d *decoder) checkUTF8() error {
 	for i := range d.columnBindings {
 		c := &d.columnBindings[i]
 		if field := d.parser.fields[c.column]; !utf8.Valid(field) {
-			return d.parser.rowError(d.parser.fieldOffsets[c.column], c.name, errors.New(quoteCell(field)+" "+d.parser.notUTF8Message()))
+			p := &d.parser
+			return p.rowError(p.fieldOffsets[c.column], c.name, errors.New(quoteCell(field)+" "+p.in.InvalidTextMessage(p.language)+p.rawBytesAdvice()))
 		}
 	}
 	return nil

@@ -22,22 +22,8 @@ func (d dialect) inspectFileStart(head []byte) (cr bool, err error) {
 		return false, errors.New("is a Parquet file, not CSV; read it as Parquet, or export it as CSV")
 	case text == "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1":
 		return false, errors.New("is an Excel or other Office file (.xls), not CSV; save the sheet as CSV")
-	case d.textOptions.Encoding != charset.Auto || len(text) < 8:
-	case hasAlternatingNULs(text, 1):
-		return false, errors.New("looks like UTF-16 without a byte order mark; set " + d.language.Pick("Encoding to charset.UTF16LE, or to charset.Bytes", "encoding to 'utf-16le', or to 'bytes'") + " if the zero bytes are text")
-	case hasAlternatingNULs(text, 0):
-		return false, errors.New("looks like UTF-16 without a byte order mark; set " + d.language.Pick("Encoding to charset.UTF16BE, or to charset.Bytes", "encoding to 'utf-16be', or to 'bytes'") + " if the zero bytes are text")
 	}
 	return d.usesCRLineEnds(head), nil
-}
-
-func hasAlternatingNULs(text string, first int) bool {
-	for i := range len(text) {
-		if (text[i] == 0) != (i%2 == first) {
-			return false
-		}
-	}
-	return true
 }
 
 // usesCRLineEnds reports whether the file that starts with head uses a bare "\r" as its line ending. That is the case
@@ -99,17 +85,26 @@ func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesou
 	switch {
 	case causes != nil:
 		return fmt.Errorf("%s: %s; set %s", f.Path, strings.Join(causes, ", and "), strings.Join(options, " and "))
-	case header < len(lines) && !utf8.ValidString(lines[header]) && d.textOptions.Encoding == charset.Auto:
-		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), d.notUTF8Message())
+	case header < len(lines) && !utf8.ValidString(lines[header]) && d.textOptions.Encoding != charset.Bytes:
+		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), d.invalidHeaderMessage())
 	case g.matchedFields == 0 && header < len(lines) && strings.ContainsAny(lines[header], "0123456789"):
 		return fmt.Errorf("%w\nif the file has no header, name its columns in Options.Columns", err)
 	}
 	return err
 }
 
-func (d *dialect) notUTF8Message() string {
-	return fmt.Sprintf("is not UTF-8; set %s to the file's encoding (%s for Excel in Western Europe and America), or to %s to keep the raw bytes; convert other encodings to UTF-8",
-		d.language.Pick("Encoding", "encoding"), d.language.Pick("charset.Windows1252", "'windows-1252'"), d.language.Pick("charset.Bytes", "'bytes'"))
+// invalidHeaderMessage returns the end of the message about a header that is invalid in the configured encoding.
+func (d *dialect) invalidHeaderMessage() string {
+	name := "UTF-8"
+	if d.textOptions.Encoding != charset.Auto {
+		name = d.textOptions.Encoding.String()
+	}
+	return "is not " + name + "; " + filesource.EncodingRemedy(d.language) + d.rawBytesAdvice()
+}
+
+// rawBytesAdvice continues [filesource.EncodingRemedy].
+func (d *dialect) rawBytesAdvice() string {
+	return ", or to " + d.language.Pick("charset.Bytes", "'bytes'") + " to keep the raw bytes"
 }
 
 // A dialectGuess is a candidate header line and dialect, with the number of fields it matches.

@@ -147,7 +147,8 @@ func TestEncodings(t *testing.T) {
 	checkRows(t, "a,b\n1,caf\xe9", pairs{}, "!is not UTF-8")
 	checkRows(t, "a,b\n"+strings.Repeat("\n", 300_000)+"1,\xe9\n", pairs{}, "!300002: \"\\xe9\" is not UTF-8")
 	checkRows(t, inUTF16("a\tb\r\n\"Kö\r\nln\"\t😀\r\n3\r\n"), pairs{Comma: '\t'}, "{Kö\r\nln 😀}", "!4: record has 1 field")
-	checkRows(t, inUTF16("city\nUlm\n")[2:], weathers{}, "!set Encoding to charset.UTF16LE")
+	checkRows(t, inUTF16("city\nUlm\n")[2:], weathers{}, "!NUL byte in its header; set Encoding")
+	checkRows(t, "a,b\n1,\x81\n2,\x80\n", pairs{Encoding: charset.Windows1252}, `!2: "\xff" is not Windows-1252; set Encoding`, "{2 €}")
 	checkRows(t, inUTF16("city\nUlm\n")[2:], weathers{Encoding: charset.UTF16LE}, "{Ulm 0}")
 	checkRows(t, "H\xf6he\n1\n", csvio.Options[struct{ Höhe int }]{}, "!is not UTF-8; set Encoding")
 	checkRows(t, "a,H\xf6he\n1,2\n", csvio.Options[struct {

@@ -57,6 +57,11 @@ func (p *parser) readNames() (h header, err error) {
 		return h, err
 	}
 	h.end = p.in.Offset()
+
+	// NUL is valid UTF-8, but is not text, and no name would match.
+	if slices.Contains(names.record, 0) && p.textOptions.Encoding == charset.Auto {
+		err = fmt.Errorf("%s has a NUL byte in its header; %s%s", p.in.File.Path, filesource.EncodingRemedy(p.language), p.rawBytesAdvice())
+	}
 	if err != nil {
 		return h, fmt.Errorf("reading header: %w", err)
 	}
@@ -144,8 +149,8 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 	// silently stay empty.
 	invalidIndex := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	for i, field := range s.fields {
-		if invalidIndex >= 0 && columns[i] < 0 && d.textOptions.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
-			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[invalidIndex], d.notUTF8Message())
+		if invalidIndex >= 0 && columns[i] < 0 && d.textOptions.Encoding != charset.Bytes && utf8.RuneCountInString(field.name) < len(field.name) {
+			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[invalidIndex], d.invalidHeaderMessage())
 		}
 	}
 	return columns, nil

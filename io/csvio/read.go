@@ -156,9 +156,6 @@ func (p *readPlan) allowsParallelDecoding() bool {
 // valid row; see newYearChecker.
 func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, row any, at func() model.Timestamp) (dec *decoder, year func() error, err error) {
 	dec, err = newDecoder(ctx, p.schema, p.dialect, in, reflect.ValueOf(row).Elem())
-	if err == nil {
-		dec.review.start(ctx, p.files, &dec.parser)
-	}
 	if p.checksYear {
 		year = newYearChecker(in.File, at)
 	}

@@ -30,7 +30,6 @@ func Records(pattern string, opts Options[struct{}], isHeader func(names []strin
 	d.allowSplitting(files)
 	return records.Input[records.CSV]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (records.CSV, error) {
 		r := &recordReader{decoder: decoder{ctx: ctx, parser: parser{dialect: d, in: in}}}
-		r.startReview = func() { r.review.start(ctx, files, &r.parser) }
 		var err error
 		if r.names, err = r.parser.skipHeader(ctx); err == io.EOF {
 			return r, r.parser.skipTo(math.MaxInt64)
@@ -45,11 +44,7 @@ func Records(pattern string, opts Options[struct{}], isHeader func(names []strin
 }
 
 // A recordReader implements [records.CSV].
-type recordReader struct {
-	decoder
-	// startReview is called by Select, so that sampling, which selects nothing, logs no warnings.
-	startReview func()
-}
+type recordReader struct{ decoder }
 
 func (r *recordReader) Header() []string { return r.names }
 
@@ -57,9 +52,7 @@ func (r *recordReader) Select(columns []int) {
 	r.parser.neededFields, r.columnBindings = append([]int{}, columns...), slices.Grow(r.columnBindings[:0], len(columns))
 	for _, c := range columns {
 		r.columnBindings = append(r.columnBindings, columnBinding{column: c, name: r.names[c]})
-		r.review.columns = append(r.review.columns, columnReview{index: c, name: r.names[c]})
 	}
-	r.startReview()
 }
 
 func (r *recordReader) CheckPeriods(columns []int) {
@@ -82,10 +75,8 @@ func (r *recordReader) Next() (_ [][]byte, err error) {
 		if err == nil && r.floatColumns != nil {
 			err = r.checkPeriods()
 		}
-		if err == nil && r.review.isDue() {
-			r.review.examine()
-		} else if err == io.EOF {
-			r.review.conclude()
+		if err == nil && r.checkedRows < apostropheRows {
+			err = r.checkApostrophes()
 		}
 		return p.fields, err
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/logtest"
 	"github.com/millrace/millrace/io/internal/readtest"
@@ -18,30 +17,20 @@ type reviewed struct {
 	U time.Time `csv:"u,optional,layout=unixms"`
 }
 
-func TestLikelyMisreadingsAreLogged(t *testing.T) {
-	type options = csvio.Options[reviewed]
-	for name, c := range map[string]struct {
-		content string
-		options options
-		warning string
-	}{
-		"units":                 {"s\nkg\n1\n2\n3\n", options{}, "line of units"},
-		"skipped units":         {"s\nkg\n1\n2\n3\n", options{Columns: []string{"s"}, SkipLines: 2}, ""},
-		"seconds":               {"u\n1709294400\n", options{}, "layout=unix "},
-		"milliseconds":          {"u\n0\n1709294400000\n", options{}, ""},
-		"apostrophes":           {"s\n'a'\n'b'\n", options{}, "set Quote to an apostrophe"},
-		"confirmed apostrophes": {"s\n'a'\n", options{Quote: '"'}, ""},
-		"escapes":               {"s\na\\\\b\n", options{}, "set Escape"},
-		"configured escapes":    {"s\na\\\\b\n", options{Escape: '\\'}, ""},
-		"paths":                 {"s\nC:\\a\n\\\\host\\a\n", options{}, ""},
-		"UTF-8":                 {"s\nKöln\n", options{Encoding: charset.Windows1252}, "looks like UTF-8"},
-		"Windows-1252":          {"s\nK\xf6ln\n", options{Encoding: charset.Windows1252}, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			log := logtest.Capture(t)
-			readtest.ReadAll(t, csvio.Source(writeInputFile(t, c.content), c.options), 1)
-			log.Want(c.warning)
-		})
+func TestApostrophesAroundAColumnNeedAnOption(t *testing.T) {
+	const content = "a,b\n1,'x'\n2,'y'\n"
+	checkRows(t, content, pairs{}, `!f.csv:2:3: column "b": apostrophes enclose the cells of the column; set Quote`)
+	checkRows(t, content, pairs{Quote: '\''}, "{1 x}", "{2 y}")
+	checkRows(t, content, pairs{Quote: '"'}, "{1 'x'}", "{2 'y'}")
+	checkRows(t, content+"3,z\n", pairs{}, "{1 'x'}", "{2 'y'}", "{3 z}")
+	checkRows(t, "a,b\n1,\"'x'\"\n", pairs{}, "{1 'x'}")
+}
+
+func TestUnusualValuesOfDeclaredTypesAreQuiet(t *testing.T) {
+	log := logtest.Capture(t)
+	for _, content := range []string{"s\nkg\n1\n2\n3\n", "u\n1709294400\n", "s\na\\\\b\n"} {
+		readtest.ReadAll(t, csvio.Source(writeInputFile(t, content), csvio.Options[reviewed]{}), 1)
+		log.Want("")
 	}
 }
 

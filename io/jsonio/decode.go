@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"unicode/utf8"
 	"unsafe"
 
@@ -34,6 +35,9 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer
 	layout, encoding, err := p.detectLayout(ctx, in.File)
 	if err != nil {
 		return nil, err
+	}
+	if layout != Lines && encoding.ReusesASCII() {
+		return nil, fmt.Errorf("%s: JSON in %v must have one row per line; convert the file to UTF-8, for example with iconv", in.File.Path, encoding)
 	}
 	v := reflect.ValueOf(pointer)
 	d := &decoder{readPlan: p, ctx: ctx, in: in, rowPointer: pointer, rowValue: v.Elem(), rowAddress: v.UnsafePointer()}
@@ -121,6 +125,9 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 	if err != nil {
 		return err
 	}
+	if slices.Contains(row, 0) && utf8.Valid(row) { // NUL passes the check of the encoding, but is not text
+		f = fieldErrorf(f.field, "%w; if the file is not UTF-8, %s", f.err, filesource.EncodingRemedy(d.language))
+	}
 	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, toValidUTF8(string(row[:min(len(row), maxRawBytes)])), f.err}
 }
 
@@ -128,7 +135,7 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 // set if b may be invalid.
 func (d *decoder) decode(b []byte, checkUTF8 bool) *fieldError {
 	if checkUTF8 && !utf8.Valid(b) {
-		return fieldErrorf("", "row is not UTF-8; set %s", d.language.Pick("Encoding, for example to charset.Windows1252", "encoding, for example to 'windows-1252'"))
+		return fieldErrorf("", "row %s", d.in.InvalidTextMessage(d.language))
 	}
 	if d.consume != nil {
 		return d.consumeRow(b)

@@ -97,8 +97,6 @@ func (p *readPlan) rejectNonJSON(head []byte) (cr bool, err error) {
 	switch {
 	case bytes.HasPrefix(head, []byte("PAR1")):
 		return false, errors.New("is a Parquet file, not JSON; read it with " + p.language.Pick("parquetio", "read_parquet"))
-	case len(head) >= 4 && (head[0] == 0) != (head[1] == 0) && (head[0] == 0) == (head[2] == 0) && (head[1] == 0) == (head[3] == 0):
-		return false, errors.New("seems to be UTF-16 without a byte order mark; set " + p.language.Pick("Encoding to charset.UTF16LE or charset.UTF16BE", "encoding to 'utf-16le' or 'utf-16be'"))
 	case p.layout != Auto, !bytes.ContainsAny(first, ",;\t"), first[0] == '{', first[0] == '[', bytes.Contains(head, []byte("\n{")), json.Valid(first), isCRI(first):
 		return false, nil
 	case first[0] == '"' && !p.shape.IsObject(): // a string longer than head

@@ -200,7 +200,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		`set Layout to jsonio.Sequence`:                             errorOf(tryReadRows[item](t, "{\"n\":1}\n{\n\"n\":2}")),
 		`looks like CSV`:                                            errorOf(tryReadRows[item](t, "\"n\",\"text\"\n1,a\n")),
 		`is a Parquet file`:                                         errorOf(tryReadRows[item](t, "PAR1\x15\x04")),
-		`charset.UTF16LE`:                                           errorOf(tryReadRows[item](t, "{\x00}\x00")),
+		`if the file is not UTF-8, set Encoding`:                    errorOf(tryReadRows[item](t, "{\x00}\x00")),
 		`in:2: at byte 10: expected an array`:                       errorOf(tryReadRows[item](t, "[{\"n\":1}]\n,{\"n\":2}]")),
 		`do not match`:                                              errorOf(tryReadRows[item](t, `[{"n":1}},{"n":2}]`)),
 		`raise MaxRecordBytes`:                                      errorOf(tryReadRows(t, layouts()["array"], o{MaxRecordBytes: 20})),

@@ -196,7 +196,7 @@ func (v *valueReader) readRow() (_ []byte, err error) {
 			if v.currentRowBytes, v.currentRowNewlines = end, s.newlineCount; v.encoding == charset.Auto {
 				return jsondecode.Trim(v.buffered[:end]), nil
 			}
-			v.text = v.encoding.AppendUTF8(v.text[:0], v.buffered[:end])
+			v.text, _ = v.encoding.Decode(v.text[:0], v.buffered[:end]) // the decoder validates the result
 			return jsondecode.Trim(v.text), nil
 		case ok, s.scanOffset > v.maxRecordBytes:
 			return nil, v.corruptError(fmt.Sprintf("row is longer than %d bytes or unterminated; raise %s if this size is expected", v.maxRecordBytes, v.language.Pick("MaxRecordBytes", "max_record_bytes")))

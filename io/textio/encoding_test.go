@@ -1,16 +1,23 @@
 package textio_test
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/traditionalchinese"
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/io/charset"
@@ -56,7 +63,6 @@ func TestEncodingsAndLineEnds(t *testing.T) {
 		{"BOM overrides Encoding", "\ufeff5 €\n", textio.Options{Encoding: charset.Windows1252}, []string{"5 €"}},
 		{"UTF-16", inUTF16("Köln\r\nUlm", false), textio.Options{}, []string{"Köln", "Ulm"}},
 		{"UTF-16 without a BOM", inUTF16("Köln\nUlm\n", true)[2:], textio.Options{Encoding: charset.UTF16BE}, []string{"Köln", "Ulm"}},
-		{"truncated UTF-16", inUTF16("a\nb", false) + "c", textio.Options{}, []string{"a", "b\ufffd"}},
 		{"charset.Bytes ignores a BOM", "\xff\xfe\x00\x00\nb", textio.Options{Encoding: charset.Bytes}, []string{"\xff\xfe\x00\x00", "b"}},
 		{"only CR", "a\rb\r", textio.Options{}, []string{"a", "b"}},
 		{"only CR in UTF-16", inUTF16("a\rb", false), textio.Options{}, []string{"a", "b"}},
@@ -97,6 +103,35 @@ func TestEachConvertedLineIsReadOnceAcrossSplitsAndRestarts(t *testing.T) {
 			rt.Error(diff)
 		}
 	})
+}
+
+func TestMultibyteLinesAreReadAcrossSplitsAndRestarts(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	codecs := map[string]encoding.Encoding{
+		"Shift_JIS": japanese.ShiftJIS, "ISO-2022-JP": japanese.ISO2022JP, "GB18030": simplifiedchinese.GB18030, "Big5": traditionalchinese.Big5,
+	}
+	piece := rapid.SampledFrom([]string{"\n", "\r\n", "a", "表", "功", "十"})
+	rapid.Check(t, func(rt *rapid.T) {
+		text := strings.Join(rapid.SliceOfN(piece, 5, 80).Draw(rt, "text"), "")
+		name := rapid.SampledFrom(slices.Sorted(maps.Keys(codecs))).Draw(rt, "encoding")
+		stored, encodeErr := codecs[name].NewEncoder().Bytes([]byte(text))
+		e, nameErr := charset.Named(name)
+		if err := errors.Join(encodeErr, nameErr, os.WriteFile(path, stored, 0o666)); err != nil {
+			rt.Fatal(err)
+		}
+		got := readtest.ReadWithRestarts(rt, textio.Source(path, textio.Options{MinSplitBytes: 1, Encoding: e}))
+		if diff := cmp.Diff(textsOf(text, charset.LF), got); diff != "" {
+			rt.Error(diff)
+		}
+	})
+}
+
+func TestALineThatCannotBeConvertedIsAnError(t *testing.T) {
+	path := dir(t, map[string]string{"f": inUTF16("a\nb", false) + "c"}) + "/f"
+	_, err := readtest.TryReadAll(textio.Source(path, textio.Options{}), 1)
+	if want := "f:2: the line is not UTF-16LE; set Encoding"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
 }
 
 func FuzzConvertedLines(f *testing.F) {
@@ -146,10 +181,10 @@ func TestPositionInsideACodeUnitResumesAtTheNextLine(t *testing.T) {
 func TestInvalidTextOptions(t *testing.T) {
 	d := dir(t, map[string]string{"f": "\xff\xfe\x00\x00a\x00\x00\x00"})
 	for want, opts := range map[string]textio.Options{
-		"f has a UTF-32 byte order mark; convert it":                   {},
-		"Encoding is Encoding(9); use a constant from package charset": {Encoding: 9},
-		"LineEnd is LineEnd(13); use a constant from package charset":  {LineEnd: '\r'},
-		"LastDay is set and EventTime is not":                          {LastDay: time.Unix(1, 0)},
+		"f has a UTF-32 byte order mark; convert it":                    {},
+		"Encoding is Encoding(99); use a constant from package charset": {Encoding: 99},
+		"LineEnd is LineEnd(13); use a constant from package charset":   {LineEnd: '\r'},
+		"LastDay is set and EventTime is not":                           {LastDay: time.Unix(1, 0)},
 	} {
 		if _, err := readtest.TryReadAll(textio.Source(d+"/f", opts), 1); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)

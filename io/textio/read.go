@@ -3,12 +3,15 @@ package textio
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -29,14 +32,14 @@ type Options struct {
 	// whose first event time is in year 0 is an error.
 	LastDay time.Time
 	// Encoding is the character encoding of the files; lines are converted to UTF-8. Auto converts UTF-16 with a
-	// byte order mark and leaves all other bytes unchanged.
+	// byte order mark and leaves all other bytes unchanged. A line that cannot be converted is an error.
 	//
 	// Truncating an open log leaves leading NUL bytes. Unless Encoding is charset.Bytes, the source skips four or more of
-	// them, with a warning.
+	// them.
 	Encoding charset.Encoding
 	// LineEnd selects whether a lone "\r" ends a line: charset.CR for yes, charset.LF for no. By default, the source
 	// inspects the first 64 KiB of each file. If they contain no "\n" but have a "\r" with text on both sides, it treats
-	// "\r" as a line end and logs a warning. This detection is disabled if Encoding is charset.Bytes.
+	// "\r" as a line end. This detection is disabled if Encoding is charset.Bytes.
 	//
 	// With Follow, set charset.CR for lines that end in a lone "\r".
 	LineEnd charset.LineEnd
@@ -135,7 +138,7 @@ func Source(pattern string, opts Options) source.Source[string] {
 		var text string // reused, because emit takes its address
 		return func(max int, emit func(*string, model.Timestamp)) error {
 			for range max {
-				line, err := in.NextLine()
+				line, err := nextLine(in)
 				if err != nil {
 					return err
 				}
@@ -153,7 +156,7 @@ func LineSource(pattern string, opts Options) source.Source[Line] {
 		var l Line
 		return func(max int, emit func(*Line, model.Timestamp)) error {
 			for range max {
-				line, err := in.NextLine()
+				line, err := nextLine(in)
 				if err != nil {
 					return err
 				}
@@ -163,4 +166,17 @@ func LineSource(pattern string, opts Options) source.Source[Line] {
 			return nil
 		}, nil
 	}), opts, func(l Line) string { return l.Text })
+}
+
+// nextLine returns the next line, or an error if it cannot be converted to UTF-8.
+func nextLine(in *filesource.Input) ([]byte, error) {
+	line, err := in.NextLine()
+	if err != nil || !in.MaybeInvalidUTF8() || utf8.Valid(line) {
+		return line, err
+	}
+	number, err := in.LineNumber()
+	if err != nil {
+		return nil, err
+	}
+	return nil, fmt.Errorf("%s:%d: the line %s, or to charset.Bytes to keep the raw bytes", in.File.Path, number, in.InvalidTextMessage(wording.Go))
 }

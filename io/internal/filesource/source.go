@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/internal/util/usermetric"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/buckets"
@@ -394,11 +393,6 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	in, err := s.openInputAt(ctx, p)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
-	}
-	if p.Offset == 0 {
-		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {
-			warncode.InputMisread.Report(ctx, in.File.Path, message).Warn(message, args...)
-		})
 	}
 	in.lineCounts = &s.counts
 	*o = splitReaderCore{files: s, id: split.ID, in: in}

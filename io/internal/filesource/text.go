@@ -27,7 +27,7 @@ type Text struct {
 	Sniff func(head []byte) (cr bool, err error)
 	// DetectCR, with AutoEnd, treats "\r" as a line ending if the file's first lines end only in "\r".
 	DetectCR bool
-	// CheckUTF8 enables [Cursor.MaybeInvalidUTF8].
+	// CheckUTF8 enables [Cursor.MaybeInvalidUTF8] for text that is not converted.
 	CheckUTF8 bool
 	// Language selects the names of options in all messages of the source.
 	Language wording.Language
@@ -151,19 +151,6 @@ func hasOnlyCRLineEnds(head []byte) bool {
 	return bytes.IndexByte(head, '\n') < 0 && bytes.IndexByte(bytes.TrimRight(head, "\r"), '\r') >= 0
 }
 
-// warnAboutHeuristics warns about heuristics that change how the input is read.
-func (in *Input) warnAboutHeuristics(text Text, warn func(message string, args ...any)) {
-	if in.stream.leadingNULCount > 0 {
-		warn("a file begins with NUL bytes, which are skipped; if it was truncated, let its writer open it for appending", "file", in.File.Path, "bytes", in.stream.leadingNULCount)
-	}
-	if in.misreadsUTF8() {
-		warn("a file looks like UTF-8, so its encoding option garbles the characters beyond ASCII; remove the option", "file", in.File.Path, "encoding", text.Encoding)
-	}
-	if in.format.crEndsLine && text.detectsCR() {
-		warn("a file has only CR line ends, and is split at them; set LineEnd to charset.CR to confirm this, or to charset.LF to keep CR within lines", "file", in.File.Path)
-	}
-}
-
 // detectEncoding returns the encoding of content that starts with head, and the length of its byte order mark.
 func (t Text) detectEncoding(head []byte) (f lineFormat, bomLength int) {
 	f.encoding, bomLength = charset.OfHead(head)
@@ -209,13 +196,33 @@ func (c *Cursor) convertToUTF8(raw []byte) []byte {
 	if len(raw) < c.convertedBytes { // after Rewind
 		c.utf8Text, c.convertedBytes = c.utf8Text[:0], 0
 	}
-	c.utf8Text, c.convertedBytes = c.format.encoding.AppendUTF8(c.utf8Text, raw[c.convertedBytes:]), len(raw)
+	var valid bool
+	c.utf8Text, valid = c.format.encoding.Decode(c.utf8Text, raw[c.convertedBytes:])
+	c.convertedBytes = len(raw)
+	c.mayHaveInvalidUTF8 = c.mayHaveInvalidUTF8 || !valid
 	return c.utf8Text
 }
 
 // MaybeInvalidUTF8 reports whether the current record may be invalid UTF-8. If not, the record needs no validation.
-// Validating whole buffers is much faster than validating each record.
+// Validating whole buffers is much faster than validating each record. Text that is invalid in another encoding is
+// converted to invalid UTF-8.
 func (c *Cursor) MaybeInvalidUTF8() bool { return c.mayHaveInvalidUTF8 }
+
+// InvalidTextMessage returns the end of the message about text that is invalid in the file's encoding.
+func (c *Cursor) InvalidTextMessage(language wording.Language) string {
+	name := "UTF-8"
+	if c.format.encoding != charset.Auto {
+		name = c.format.encoding.String()
+	}
+	return "is not " + name + "; " + EncodingRemedy(language)
+}
+
+// EncodingRemedy returns the advice for invalid text.
+func EncodingRemedy(language wording.Language) string {
+	return language.Pick(
+		"set Encoding to the file's encoding (charset.Windows1252 for Excel in Western Europe and America, or see charset.Named)",
+		"set encoding to the file's encoding ('windows-1252' for Excel in Western Europe and America, or another IANA name)")
+}
 
 // validateUTF8 validates the bytes read since the last check as UTF-8.
 func (c *Cursor) validateUTF8() {

@@ -263,11 +263,7 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	if t.in, err = f.files.openInputAt(ctx, p); err != nil {
 		return err
 	}
-	if e.hole = t.in.stream.leadingNULCount; e.Offset == 0 {
-		t.in.warnAboutHeuristics(f.files.Options.Text, func(message string, args ...any) {
-			f.warn(warncode.InputMisread, fmt.Sprint(e.ID, " ", e.hole), message, args...)
-		})
-	}
+	e.hole = t.in.stream.leadingNULCount
 	return nil
 }
 

@@ -7,10 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/warncode"
-	"github.com/millrace/millrace/io/charset"
 )
 
 // This file warns of conditions under which rows can be lost or misread without an error.
@@ -25,19 +23,6 @@ func (l *directoryScan) warnOfUnrepairedFile(e *trackedFile, reason string) {
 
 // Buffered returns the number of buffered bytes after the current record. It is small near the end of a file.
 func (c *Cursor) Buffered() int { return c.end - c.pos }
-
-// misreadsUTF8 reports whether the buffer has UTF-8 beyond ASCII, but is decoded byte by byte. Text in a single-byte
-// encoding is almost never valid UTF-8.
-func (c *Cursor) misreadsUTF8() bool {
-	if c.format.encoding != charset.Windows1252 && c.format.encoding != charset.Latin1 {
-		return false
-	}
-	text := c.buf[c.pos:c.end]
-	for len(text) > 0 && text[len(text)-1] >= utf8.RuneSelf { // the buffer may end inside a character
-		text = text[:len(text)-1]
-	}
-	return utf8.Valid(text) && utf8.RuneCount(text) < len(text)
-}
 
 // hasEscapedPrefix reports whether the Azure driver escapes the prefix by which it lists the objects of a pattern.
 func hasEscapedPrefix(pattern string) bool {

@@ -95,7 +95,6 @@ func TestTruncationUnderAWriterThatDoesNotAppend(t *testing.T) {
 			w.truncate("app.log")
 			w.writeAt("app.log", len(old), "after "+name+"\n")
 			w.reads("after " + name)
-			w.warned("begins with NUL bytes")
 		}
 	})
 }

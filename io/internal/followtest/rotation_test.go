@@ -324,7 +324,6 @@ func TestJSONLinesAfterLeadingNULs(t *testing.T) {
 		follow(w, jsonio.Source(w.path("*"), jsonio.Options[row]{AllowNoFiles: true, Follow: &files.Follow{}}))
 		w.writeAt("a", 100_000, `{"City":"Ulm","Temp":1}`+"\n")
 		w.reads("{Ulm 1}")
-		w.warned("begins with NUL bytes")
 		w.add("a", `{"City":"Ems","Temp":2}`+"\n")
 		w.reads("{Ems 2}")
 	})

@@ -199,9 +199,6 @@ func TestLastWindowOfAJobFiresAndItsLogHasTheWarnings(t *testing.T) {
 		}
 		close(stop)
 		job.Wait()
-		if !strings.Contains(w.log.String(), "begins with NUL bytes") {
-			t.Errorf("the log has:\n%s", &w.log)
-		}
 	})
 }
 

@@ -75,8 +75,8 @@ func TestAFailedExpressionNamesItsFileAndLine(t *testing.T) {
 		"a2.csv":  "k,v\n\"two\nlines\",2\nb,x\nc,x\n",
 		"a.jsonl": "{\"v\":\"1\"}\n\n{\"v\":\"x\"}\n",
 	})
-	expectError(t, "SELECT sum(v::int) FROM 'a*.csv'", "a2.csv:4: ", "in the statement at SQL:1")
-	expectError(t, "SELECT v::int FROM 'a*.csv' WHERE k = 'c'", "a2.csv:5: ")
+	expectError(t, "SELECT sum(v::int) FROM read_csv('a*.csv', types => 'v text')", "a2.csv:4: ", "in the statement at SQL:1")
+	expectError(t, "SELECT v::int FROM read_csv('a*.csv', types => 'v text') WHERE k = 'c'", "a2.csv:5: ")
 	expectError(t, "SELECT v::int FROM 'a.jsonl'", "a.jsonl:3: ")
 	expect(t, "COPY 'a2.csv' TO 'a.parquet'", "")
 	expectError(t, "SELECT v::int FROM 'a.parquet'", "a.parquet: row 2: ")

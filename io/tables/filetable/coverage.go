@@ -13,15 +13,12 @@ import (
 
 // This file stops a query if the columns of its table and those of the files differ in a way that changes its result.
 
-// errExtraColumn concerns the table and not a row, so on_error does not skip it.
-var errExtraColumn = errors.New("or set ignore_extra_columns")
-
 // extraColumnError returns the error for a column that the result of SELECT * would lack, or nil for other queries.
 func (r *reading) extraColumnError(name, cause, remedy string) error {
 	if !r.Inferred || !r.IsExpanded || slices.Contains(r.Used, false) || r.ignoresExtraColumns {
 		return nil
 	}
-	return fmt.Errorf("* would omit %.80q, because %s; to read it, %s; to omit it, list the columns, %w", name, cause, remedy, errExtraColumn)
+	return tableErrorf("* would omit %.80q, because %s; to read it, %s; to omit it, list the columns, or set ignore_extra_columns", name, cause, remedy)
 }
 
 // isUsed reports whether a query evaluates slot s. A shared source also reads the other columns.

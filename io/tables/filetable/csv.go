@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/spreadsheet"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
+	"github.com/millrace/millrace/io/internal/wording"
 	"github.com/millrace/millrace/model"
 )
 
@@ -172,16 +172,15 @@ func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, s *
 		}
 	})
 
-	// Other files, or lines that are written later, may need their quotes. Reading warns of joined rows in that case.
+	// Other files, or lines that are written later, may need their quotes. Reading fails at joined rows in that case.
 	if joined && s.files == 1 && c.options.Follow == nil && c.fitsWithoutQuotes(ctx, f, rows, header, columns) {
 		c.quotesAreText = true
-		s.doubt("quotes are read as text, because they would join lines that are complete rows; set quote to a double quote if they enclose cells, or to '' to confirm the guess")
 	}
 
 	names := columnNames(header)
 	for i, g := range s.columnsOf(names, c.table.Bool("union_by_name")) {
-		if !utf8.ValidString(names[i]) && c.options.Encoding == charset.Auto {
-			return fmt.Errorf("%s: the column name %q is not UTF-8; set encoding, for example to 'windows-1252'", f.Path, names[i])
+		if !utf8.ValidString(names[i]) && c.options.Encoding != charset.Bytes {
+			return fmt.Errorf("%s: the column name %q is not %s; %s", f.Path, names[i], c.table.Text("encoding", "UTF-8"), filesource.EncodingRemedy(wording.SQL))
 		}
 		if g != nil && i < len(columns) {
 			g.add(columns[i].kind)
@@ -202,7 +201,7 @@ func (c *csvFormat) source(r *reading) *filesource.Source[value.Row] {
 		} else if reader.Header() == nil {
 			return func(int, func(*value.Row, model.Timestamp)) error { return io.EOF }, nil
 		}
-		d := &csvDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), reader: reader, in: in, checksQuotes: guessesQuotes}
+		d := &csvDecoder{rowBuilder: r.newBuilder(in.File.Path), reader: reader, in: in, checksQuotes: guessesQuotes}
 		if d.columns, err = d.match(columnNames(reader.Header())); err != nil {
 			return nil, err
 		}
@@ -223,7 +222,7 @@ type csvDecoder struct {
 	reader  records.CSV
 	in      *filesource.Input
 	columns []int // of the file, by slot
-	// checksQuotes is set until the decoder has warned of a quote that joins rows.
+	// checksQuotes is set if a quote that joins rows is an error.
 	checksQuotes bool
 	notations    []notation // by slot
 	readsMarkers bool
@@ -237,7 +236,7 @@ func (d *csvDecoder) useNotations(c *csvFormat) error {
 	for i, s := range d.slots {
 		column := c.inferred[s.Name]
 		if column.question != "" && d.isUsed(s) {
-			return fmt.Errorf("%s: %s", d.path, column.question)
+			return fmt.Errorf("%s: %s", d.pattern, column.question)
 		}
 		switch k := s.Type.Kind; {
 		case k.IsNumber():
@@ -264,18 +263,11 @@ func (d *csvDecoder) parse(i int, cell string) (v value.Value, err error) {
 	}
 	switch {
 	case err == nil && isSampled:
-		d.checkNumber(i, cell, v)
+		err = d.checkNumber(i, cell, v)
 	case err != nil && d.readsMarkers && isMarker(cell):
 		return value.Null, nil
 	}
 	return v, err
-}
-
-func (d *csvDecoder) warnOfJoinedRows() {
-	d.checksQuotes = false
-	line, _, _ := strings.Cut(string(d.in.Raw()), "\n")
-	d.warn(d.ctx, warncode.InputMisread, "joined rows", d.path, fmt.Sprintf(
-		"a quote joins the line %.60q with the next, although each is a complete row; set quote to '' if quotes are text, or to a double quote to confirm the guess", line))
 }
 
 func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) error {
@@ -285,7 +277,7 @@ func (d *csvDecoder) decode(max int, emit func(*value.Row, model.Timestamp)) err
 			return err
 		}
 		if d.checksQuotes && joinsRows(d.in.Raw(), len(cells)) {
-			d.warnOfJoinedRows()
+			return d.reader.Locate(-1, tableErrorf("a quote joins this line with the next, although each is a complete row; set quote to '' if quotes are text, or to a double quote if they enclose cells"))
 		}
 		d.begin()
 		for i, column := range d.columns {

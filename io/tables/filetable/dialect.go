@@ -20,8 +20,6 @@ const (
 	dialectRows = 200
 	// titleRows is the number of lines after the first among which a later header is sought.
 	titleRows = 20
-	// maxNameBytes is the length above which a cell is unlikely to be a name.
-	maxNameBytes = 40
 )
 
 // A head holds the first records of a file.
@@ -80,7 +78,7 @@ func (c *csvFormat) detect(ctx context.Context, f filesource.File, s *sample) er
 		if c.table.LacksStoredTypes && h.isTable() {
 			return fmt.Errorf("%s has a title, which the stored job may have read as the header; to keep that, set skip_lines to 0, and to skip the title, use a new state directory", f.Path)
 		}
-		s.doubts = nil // they concern the title
+		s.doubt = nil // it concerns the title
 		h, err = c.readHead(ctx, f)
 	}
 	c.detected = h.first != nil
@@ -97,8 +95,8 @@ func (c *csvFormat) detect(ctx context.Context, f filesource.File, s *sample) er
 		}
 		c.names = columnNames(h.first)
 	}
-	if !hasTitle {
-		c.reviewHeader(h, f, s)
+	if !hasTitle && s.doubt == nil {
+		s.doubt = c.headerDoubt(h, f)
 	}
 	for i := 0; i < len(h.first) && !c.header; i++ {
 		c.options.Columns = append(c.options.Columns, fmt.Sprint("column", i))
@@ -133,10 +131,23 @@ func (c *csvFormat) detectDelimiter(ctx context.Context, f filesource.File, s *s
 	}
 	c.options.Comma = best
 
-	i := slices.IndexFunc(delimiters, func(d rune) bool { return d != best && heads[d].isTable() })
-	if i >= 0 {
-		s.doubt("the delimiter is guessed to be %q, but %q also divides each line; set delimiter to %[2]q, or to %[1]q to confirm the guess", best, delimiters[i])
+	// Text rarely has tabs. Another delimiter is confirmed by the types that it reveals.
+	isRival := func(d rune) bool {
+		return d != best && heads[d].isTable() && heads[d].textColumns() <= heads[best].textColumns()
 	}
+	if i := slices.IndexFunc(delimiters, isRival); i >= 0 && best != '\t' {
+		s.doubt = fmt.Errorf("%s: both %q and %q divide each line; set delimiter to %[2]q, which seems likelier, or to %[3]q", f.Path, best, delimiters[i])
+	}
+}
+
+// textColumns returns the number of columns whose rows are text.
+func (h head) textColumns() (n int) {
+	for _, g := range h.columns(0) {
+		if g.kind == value.Text {
+			n++
+		}
+	}
+	return n
 }
 
 // rank returns the quality of a head that was read with the given delimiter. A greater rank is better.
@@ -204,15 +215,17 @@ func (h head) isLog() bool {
 	return !slices.ContainsFunc(h.rows, func(row []string) bool { return row[0] != "" && start(row[0]) != k })
 }
 
-// reviewHeader adds a doubt if the role of the first line is uncertain.
-func (c *csvFormat) reviewHeader(h head, f filesource.File, s *sample) {
-	switch {
-	case c.table.Has("header"):
-	case !c.header && areLabels(h.first):
-		s.doubt("the first line is read as a row, but may be a header; set header to true, or to false to confirm the guess")
-	case c.header && h.mayLackHeader(c.table.Has("format") || formatsOfNames[extensionOf(f.Path)] != ""):
-		s.doubt("the first line is read as the header, but may be a row; set header to false, or to true to confirm the guess")
+// headerDoubt returns an error if the role of the first line is uncertain.
+func (c *csvFormat) headerDoubt(h head, f filesource.File) error {
+	isNamedCSV := formatsOfNames[extensionOf(f.Path)] != ""
+	isUncertain := c.header && h.mayLackHeader(isNamedCSV) || !c.header && h.mayStartWithLabels()
+	if !isUncertain || c.table.Has("header") {
+		return nil
 	}
+
+	// The guess comes first, because a stored job has started with it.
+	roles := map[bool]string{true: "the header", false: "a row"}
+	return fmt.Errorf("%s: the first line seems to be %s, but may be %s; set header to %v to confirm that, or else to %v", f.Path, roles[c.header], roles[!c.header], c.header, !c.header)
 }
 
 // laterHeader returns the line number of the second record if it may be the header, and otherwise 0. A title can fill
@@ -238,10 +251,21 @@ func areNames(record []string) bool {
 	return !slices.ContainsFunc(record, func(cell string) bool { return !isName(cell) })
 }
 
-// areLabels reports whether the typed cells of a record may label columns, because they are years or ascending numbers.
-func areLabels(record []string) bool {
+// A labelKind is a pattern of numbers that may label columns.
+type labelKind int
+
+const (
+	noLabels        labelKind = iota
+	ascendingLabels           // 0.5, 0.9
+	indexLabels               // 0, 1, 2
+	yearLabels                // 2023, 2022
+)
+
+// labelsOf returns the pattern of the typed cells of a record.
+func labelsOf(record []string) labelKind {
 	var numbers []float64
 	years := true
+	indexes := true
 	ascending := true
 	for _, cell := range record {
 		k := kindForHeader(cell)
@@ -250,18 +274,47 @@ func areLabels(record []string) bool {
 		}
 		n, err := strconv.ParseFloat(strings.TrimSpace(cell), 64)
 		if err != nil {
-			return false
+			return noLabels
 		}
 		years = years && k == value.BigInt && n >= 1800 && n <= 2200
+		indexes = indexes && n == float64(len(numbers))
 		ascending = ascending && (numbers == nil || n > numbers[len(numbers)-1])
 		numbers = append(numbers, n)
 	}
-	return years && len(numbers) > 0 || ascending && len(numbers) > 1
+	switch {
+	case years && len(numbers) > 0:
+		return yearLabels
+	case indexes && len(numbers) > 1:
+		return indexLabels
+	case ascending && len(numbers) > 1:
+		return ascendingLabels
+	}
+	return noLabels
 }
 
-// mayLackHeader reports whether the first record may be a row. A file that is known to be CSV and has several
-// columns usually has a header, so it needs a cell that resembles data.
-func (h head) mayLackHeader(knownCSV bool) bool {
+// mayStartWithLabels reports whether the numbers of the first record have a pattern that sets it apart from the rows.
+func (h head) mayStartWithLabels() bool {
+	kind := labelsOf(h.first)
+	if kind == noLabels || len(h.rows) == 0 {
+		return false
+	}
+	similar := 0
+	for _, row := range h.rows {
+		if labelsOf(row) == kind {
+			similar++
+		}
+	}
+
+	// Numbers often ascend by chance, so one similar row explains that pattern.
+	if kind == ascendingLabels {
+		return similar == 0
+	}
+	return 2*similar < len(h.rows)
+}
+
+// mayLackHeader reports whether the first record may be a row. A file that is named like CSV, or that has several
+// columns, usually has a header, so it needs a cell that resembles data.
+func (h head) mayLackHeader(isNamedCSV bool) bool {
 	resemblesValues := false
 	for i, cell := range h.first {
 		if !h.isMostlyTyped(i) {
@@ -272,16 +325,21 @@ func (h head) mayLackHeader(knownCSV bool) bool {
 		}
 		resemblesValues = resemblesValues || cell != ""
 	}
-	if resemblesValues || len(h.first) == 1 || !knownCSV {
+	if resemblesValues || len(h.first) == 1 && !isNamedCSV {
 		return true
 	}
 	for i, cell := range h.first {
-		repeated := cell != "" && slices.ContainsFunc(h.rows, func(row []string) bool { return row[i] == cell })
-		if repeated || len(cell) > maxNameBytes || strings.Contains(cell, "@") || strings.Contains(cell, "://") {
+		resembles := func(row []string) bool { return row[i] == cell || isAddress(cell) && isAddress(row[i]) }
+		if cell != "" && slices.ContainsFunc(h.rows, resembles) {
 			return true
 		}
 	}
 	return false
+}
+
+// isAddress reports whether a cell looks like an email address or a URL.
+func isAddress(cell string) bool {
+	return strings.Index(cell, "@") > 0 || strings.Contains(cell, "://")
 }
 
 // isMostlyTyped reports whether a column has values that are not text, and at least as many of them as of text.

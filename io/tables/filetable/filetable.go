@@ -18,28 +18,28 @@
 //
 // # Guesses
 //
-// These guesses raise a data warning:
-//   - A first line of years or ascending numbers is a row.
-//   - The first line is the header of a single text column, of a file of text that is not named .csv or .tsv, and if
-//     it resembles the rows.
-//   - If two delimiters divide every line, a tab or semicolon is chosen. The comma is chosen if only it shows that the
-//     first line is data.
-//   - If a quote in TSV joins lines that are complete rows, quotes are text, provided that the table is a single file
-//     that is not followed, and a typed column confirms it.
-//   - A column of mostly numbers, times or booleans is text if it has other values, or jsonb if JSON types are mixed.
-//     Numbers with a unit, such as $1,200, and JSON strings with numbers of different widths, are text too.
-//   - After the sample, +4930 in a number column loses its sign, and a long integer in a double precision column is
-//     rounded.
+// A query fails, and names the option that settles the doubt, if:
+//   - the first line has years, the numbers from 0, or ascending numbers, and the other lines do not;
+//   - the first line is text, and resembles the rows or is the only column of a file that is not named .csv or .tsv;
+//   - two delimiters divide every line, unless one is a tab, or the preferred one leaves fewer columns of text. A
+//     semicolon is preferred to a comma, unless only the comma shows that the first line is data;
+//   - a quote in TSV joins lines that are complete rows. Quotes are text instead if the table is a single file that is
+//     not followed, and a typed column confirms it;
+//   - it uses a CSV column of mostly numbers or times that also has other words, or of numbers with a unit, such as
+//     $1,200;
+//   - it uses a number that the inferred type would change: +4930 after the sample, or a long integer in a double
+//     precision column.
 //
-// Two guesses keep all input, and have no warning. A single column whose lines all start with a date, time or IP
-// address has no header. A column of codes such as 01067 is text.
+// These guesses keep all input. A single column whose lines all start with a date, time or IP address has no header. A
+// column with codes such as 01067 or 14a is text. JSON strings are not numbers, and mixed JSON types are jsonb.
 //
 // # Names
 //
 // With union_by_name, and in JSON, each spelling of a name is listed as a column, with the type of its own values. If
-// the query uses only one spelling, that column reads them all. The spellings stay separate, with a warning, if the
-// query uses several, if the table comes from CREATE TABLE without columns, or if the rows of one JSON file differ in
-// spelling. Spellings that occur in one header or one JSON object are always separate columns.
+// the query uses only one spelling, that column reads them all. A query that uses all spellings reads them
+// separately. A query that uses only some fails if the table comes from CREATE TABLE without columns, if the rows of one
+// JSON file differ in spelling, or if a spelling first occurs after the sample; the option case_sensitive settles that.
+// Spellings that occur in one header or one JSON object are always separate columns.
 //
 // # COPY
 //
@@ -124,7 +124,7 @@ func Connector() streamsql.Option {
 var (
 	commonOptions = []string{
 		"path", "format", "sample_rows", "all_text", "union_by_name", "encoding", "max_record_bytes", "allow_no_files", "split", "on_error",
-		"types", "ignore_extra_columns",
+		"types", "ignore_extra_columns", "case_sensitive",
 		"follow", "follow_delay", "follow_clock", "ignore_clock", "max_ahead", "assume_complete", "reread",
 		"change_column", "overwrite", "shards", "max_file_bytes",
 	}
@@ -233,8 +233,11 @@ func follow(t *script.Table) *files.Follow {
 }
 
 func encoding(t *script.Table) charset.Encoding {
-	names := []string{"utf-8", "bytes", "latin-1", "windows-1252", "utf-16le", "utf-16be"} // in the order of the constants
-	return charset.Encoding(slices.Index(names, t.Choice("encoding", names...)))
+	e, err := charset.Named(t.Text("encoding", "utf-8"))
+	if err != nil {
+		t.Fail("encoding", "%v", err)
+	}
+	return e
 }
 
 // withFile calls use with all of a file.

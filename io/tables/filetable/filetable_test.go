@@ -82,7 +82,7 @@ func TestDetectedFormatsAndDialects(t *testing.T) {
 		"1,x\n2,y\n":                      "column0,column1 / 1,x / 2,y",
 		"a,,a,a_1,a\n1,2,3,4,5\n":         "a,column1,a_2,a_1,a_3 / 1,2,3,4,5",
 		"1/1/2020\n5/17/1995\n":           "column0 / 2020-01-01 / 1995-05-17",
-		"a\nx\n\ny\n":                     "a / x /  / y",
+		"a\n1\n\n2\n":                     "a / 1 /  / 2",
 		"a,b\n":                           "a,b",
 		"a,b\n,\n1,2\n":                   "a,b / 1,2",
 		"[\n {\"a\": 1},\n {\"a\": 2}\n]": "a / 1 / 2",

@@ -28,24 +28,29 @@ func expectQuiet(t *testing.T, sql, want string) {
 	expectWarning(t, sql, want)
 }
 
-// The guessed results also guard the names of the columns of stored jobs, which a restart infers again.
+// The confirmed results also guard the names of the columns of stored jobs, which a restart infers again.
 func TestUncertainGuessesNameAnOptionThatWorks(t *testing.T) {
-	for _, c := range []struct{ name, file, content, guessed, remedy, option, want string }{
-		{"years", "a.csv", "country,2022,2023\nDE,5,7\n", "column0,column1,column2 / country,2022,2023 / DE,5,7", "set header to true", "header => true", "country,2022,2023 / DE,5,7"},
-		{"labels", "a.csv", "q,0.5,0.9\nx,9,7\n", "column0,column1,column2 / q,0.5,0.9 / x,9,7", "or to false", "header => false", "column0,column1,column2 / q,0.5,0.9 / x,9,7"},
-		{"semicolon in a name", "a.csv", "id,a;b\n1,x;2\n", `"id,a",b / "1,x",2`, "set delimiter to ','", "delimiter => ','", "id,a;b / 1,x;2"},
-		{"semicolon in cells", "a.csv", "5,a;b,3\n2,c;d,4\n", "column0,column1,column2 / 5,a;b,3 / 2,c;d,4", "or to ','", "delimiter => ','", "column0,column1,column2 / 5,a;b,3 / 2,c;d,4"},
-		{"commas in cells", "a.csv", "n;x, y\n1;a, b\n", `n,"x, y" / 1,"a, b"`, "or to ';'", "delimiter => ';'", `n,"x, y" / 1,"a, b"`},
-		{"stray quotes", "a.tsv", "n\ts\n1\t\"x\n2\ty\"\n", `n,s / 1,"""x" / 2,"y"""`, "set quote to a double quote", `quote => '"'`, "n,s / 1,\"x / 2\ty\""},
-		{"stray quotes in text", "a.tsv", "k\ts\na\t\"x\nb\ty\"\n", "k,s / a,\"x / b\ty\"", "set quote to ''", "quote => ''", `k,s / a,"""x" / b,"y"""`},
-		{"text file", "a.txt", "one line\nanother line\n", "one line / another line", "set header to false", "header => false", "column0 / one line / another line"},
-		{"text rows", "a.csv", "ann,Rome\nbob,Rome\n", "ann,Rome / bob,Rome", "set header to false", "header => false", "column0,column1 / ann,Rome / bob,Rome"},
-		{"marker in the first row", "a.csv", "NA,x\n1,y\n", "NA,x / 1,y", "set header to false", "header => false, null_values => 'NA'", "column0,column1 / ,x / 1,y"},
+	for _, c := range []struct{ name, file, content, remedy, confirmation, guessed, option, want string }{
+		{"years", "a.csv", "country,2022,2023\nDE,5,7\n", "set header to false to confirm", "header => false", "column0,column1,column2 / country,2022,2023 / DE,5,7", "header => true", "country,2022,2023 / DE,5,7"},
+		{"labels", "a.csv", "q,0.5,0.9\nx,9,7\n", "set header to false to confirm", "header => false", "column0,column1,column2 / q,0.5,0.9 / x,9,7", "header => true", "q,0.5,0.9 / x,9,7"},
+		{"indexes", "a.csv", "0,1\n5,7\n", "set header to false to confirm", "header => false", "column0,column1 / 0,1 / 5,7", "header => true", "0,1 / 5,7"},
+		{"semicolon in a name", "a.csv", "id,a;b\n1,x;2\n", "set delimiter", "delimiter => ';'", `"id,a",b / "1,x",2`, "delimiter => ','", "id,a;b / 1,x;2"},
+		{"stray quotes in text", "a.tsv", "k\ts\na\t\"x\nb\ty\"\n", "set quote to ''", `quote => '"'`, "k,s / a,\"x / b\ty\"", "quote => ''", `k,s / a,"""x" / b,"y"""`},
+		{"apostrophes", "a.csv", "k,n\n'a',1\n", "set quote to an apostrophe", `quote => '"'`, "k,n / 'a',1", "quote => ''''", "k,n / a,1"},
+		{"text file", "a.txt", "one line\nanother line\n", "set header to true to confirm", "header => true", "one line / another line", "header => false", "column0 / one line / another line"},
+		{"text rows", "a.csv", "ann,Rome\nbob,Rome\n", "set header to true to confirm", "header => true", "ann,Rome / bob,Rome", "header => false", "column0,column1 / ann,Rome / bob,Rome"},
+		{"marker in the first row", "a.csv", "NA,x\n1,y\n", "set header to true to confirm", "header => true", "NA,x / 1,y", "header => false", "column0,column1 / ,x / 1,y"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inDirectory(t, files{c.file: c.content})
-			expectWarning(t, "SELECT * FROM '"+c.file+"'", c.guessed, c.remedy, c.file)
-			expectQuiet(t, fmt.Sprintf("SELECT * FROM read_csv('%s', %s)", c.file, c.option), c.want)
+			expectError(t, "SELECT * FROM '"+c.file+"'", c.remedy, c.file)
+			if _, log, code := run("DESCRIBE SELECT * FROM '" + c.file + "'"); code != 0 {
+				t.Errorf("DESCRIBE: %s", log)
+			}
+			const query = "SELECT * FROM read_csv('%s', %s)"
+			expectError(t, fmt.Sprintf(query, c.file, "on_error => 'skip'"), c.file)
+			expectQuiet(t, fmt.Sprintf(query, c.file, c.confirmation), c.guessed)
+			expectQuiet(t, fmt.Sprintf(query, c.file, c.option), c.want)
 		})
 	}
 }
@@ -53,6 +58,15 @@ func TestUncertainGuessesNameAnOptionThatWorks(t *testing.T) {
 func TestConfidentGuessesAreQuiet(t *testing.T) {
 	for _, c := range []struct{ file, content, want string }{
 		{"a.csv", "name,city\nann,Rome\n", "name,city / ann,Rome"},
+		{"a.csv", "name\nann\n", "name / ann"},
+		{"data", "name,@type\nann,x\n", "name,@type / ann,x"},
+		{"a.csv", "1,2\n3,4\n", "column0,column1 / 1,2 / 3,4"},
+		{"a.csv", "ann,1990\nbob,1985\n", "column0,column1 / ann,1990 / bob,1985"},
+		{"a.csv", "5,a;b,3\n2,c;d,4\n", "column0,column1,column2 / 5,a;b,3 / 2,c;d,4"},
+		{"a.csv", "n;x, y\n1;a, b\n", `n,"x, y" / 1,"a, b"`},
+		{"a.csv", "i,house\n1,9\n2,14a\n3,100\n", "i,house / 1,9 / 2,14a / 3,100"},
+		{"a.csv", "i,version\n1,1.2.10\n", "i,version / 1,1.2.10"},
+		{"a.tsv", "n\ts\n1\t\"x\n2\ty\"\n", `n,s / 1,"""x" / 2,"y"""`},
 		{"a.csv", "1,x\n2,y\n", "column0,column1 / 1,x / 2,y"},
 		{"a.csv", "a;b\n1,2,3;2\n", `a,b / "1,2,3",2`},
 		{"a.csv", "i,zip\n1,007\n2,12\n", "i,zip / 1,007 / 2,12"},
@@ -66,15 +80,15 @@ func TestConfidentGuessesAreQuiet(t *testing.T) {
 }
 
 func TestMarkersMatterOnlyInColumnsThatAreUsed(t *testing.T) {
-	inDirectory(t, files{"a.csv": "i,n\n1,9\n2,10\n", "b.csv": "i,n\n3,XX\n", "quoted": "i,n\n1,9\n2,\"XX\"\n"})
+	inDirectory(t, files{"a.csv": "i,n\n1,9\n2,10\n", "b.csv": "i,n\n3,XX\n", "quoted": "i,n\n1,9\n2,\"XX\"\n3,1\n"})
 	expectQuiet(t, "SELECT sum(i) FROM '*.csv'", "sum / 6")
-	expectWarning(t, "SELECT min(n) FROM '*.csv'", "min / 10", "column n is read as text", "as bigint")
+	expectError(t, "SELECT min(n) FROM '*.csv'", "column n would be compared as text", "set null_values to 'XX'")
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', null_values => 'XX')", "min / 9")
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', all_text => true)", "min / 10")
-	expectWarning(t, "SELECT sum(nullif(n, 'XX')::bigint) FROM read_csv('quoted', null_values => 'XX')", "sum / 9", "nullif(n, 'XX')::bigint")
+	expectError(t, "SELECT n FROM read_csv('quoted', null_values => 'XX')", "try_cast(n AS bigint)")
 }
 
-func TestMostlyNumericColumnsAreReported(t *testing.T) {
+func TestMostlyNumericColumnsNeedAnOption(t *testing.T) {
 	const cast = "try_cast(n AS numeric)"
 	for _, c := range []struct{ cells, cause, remedy string }{
 		{"9.25 #DIV/0! 30.00", "'#DIV/0!'", "set null_values to '#DIV/0!'"},
@@ -86,20 +100,21 @@ func TestMostlyNumericColumnsAreReported(t *testing.T) {
 		{"m3/h 9.25 30.00", "'m3/h'", "set null_values"},
 	} {
 		inDirectory(t, files{"a.csv": "n\n" + strings.ReplaceAll(c.cells, " ", "\n")})
-		expectWarning(t, "SELECT min(n) > '' AS x FROM read_csv('a.csv', header => true, skip_lines => 0)", "x / true", "column n is read as text", c.cause, c.remedy)
+		expectError(t, "SELECT min(n) FROM read_csv('a.csv', header => true, skip_lines => 0)", "set types to 'n text'", c.cause, c.remedy)
 		expectQuiet(t, "SELECT max("+cast+") FROM read_csv('a.csv', header => true, skip_lines => 0, all_text => true)", "max / 30.00")
 	}
+}
 
-	for _, c := range []struct{ values, column, cause string }{
-		{`9.25 "#DIV/0!" 30.00`, "n", "jsonb because of '#DIV/0!'"},
-		{`"9.25" "" "30.00"`, "n", "text because of ''"},
-		{`"9.25" "30.00"`, "n", "text because of the quotes around 9.25"},
-		{`19.25 "30.00"`, "n", "jsonb because of the quotes around 30.00"},
-		{`{"a":9.25} {"a":false} {"a":30.00}`, "(n).a", "jsonb because of 'false'"},
-	} {
-		inDirectory(t, files{"a.jsonl": `{"n":` + strings.ReplaceAll(c.values, " ", "}\n{\"n\":") + "}"})
-		cast := "try_cast(" + c.column + " AS numeric)"
-		expectWarning(t, "SELECT max("+cast+") FROM 'a.jsonl'", "max / 30.00", c.cause, cast)
+func TestDatesWithOtherWordsNeedAnOption(t *testing.T) {
+	inDirectory(t, files{"a.csv": "i,day\n1,31/01/2024\n2,open\n3,01/02/2024\n"})
+	expectError(t, "SELECT max(day) FROM 'a.csv'", "set null_values to 'open'")
+	expectQuiet(t, "SELECT max(day) FROM read_csv('a.csv', null_values => 'open')", "max / 2024-02-01")
+}
+
+func TestJSONValuesKeepTheirOwnTypes(t *testing.T) {
+	for _, values := range []string{`9.25 "#DIV/0!" 30.00`, `"9.25" "30.00"`, `19.25 "30.00"`} {
+		inDirectory(t, files{"a.jsonl": `{"n":` + strings.ReplaceAll(values, " ", "}\n{\"n\":") + "}"})
+		expectQuiet(t, "SELECT max(try_cast(n AS numeric)) FROM 'a.jsonl'", "max / 30.00")
 	}
 }
 
@@ -112,29 +127,34 @@ func TestTextWithSomeNumbersIsQuiet(t *testing.T) {
 	expectQuiet(t, "SELECT max(id) FROM 'a.jsonl'", "max / 1002")
 }
 
-func TestNumbersWithUnitsAreReported(t *testing.T) {
+func TestNumbersWithUnitsNeedAnOption(t *testing.T) {
 	inDirectory(t, files{"a.csv": "k,n\na,9%\nb,12%\n"})
-	expectWarning(t, "SELECT max(n) FROM 'a.csv'", "max / 9%", "column n is read as text because of '9%'", "replace", "set types")
+	expectError(t, "SELECT max(n) FROM 'a.csv'", "as text because of '9%'", "replace", "set types")
 	expectQuiet(t, "SELECT max(replace(n, '%', '')::numeric) FROM read_csv('a.csv', types => 'n text')", "max / 12")
 }
 
-func TestChangedNumbersAreReported(t *testing.T) {
+func TestAnInferredTypeDoesNotChangeANumber(t *testing.T) {
 	inDirectory(t, files{
 		"sign.csv":   "n\n1\n+4930\n+4931\n",
 		"long.csv":   "n\n9007199254740993\n1e-05\n",
 		"long.jsonl": `{"n":9007199254740993}` + "\n" + `{"n":1e-05}`,
 	})
-	expectWarning(t, "SELECT n FROM read_csv('sign.csv', sample_rows => 1)", "n / 1 / 4930 / 4931", "+4930 loses its plus sign", "set sample_rows to 0")
-	expectQuiet(t, "SELECT n FROM read_csv('sign.csv', sample_rows => 0)", "n / 1 / +4930 / +4931")
+	const signs = "SELECT n FROM read_csv('sign.csv', sample_rows => 1, %s)"
+	expectError(t, fmt.Sprintf(signs, "on_error => 'skip'"), "sign.csv:3", "plus sign of +4930", "set types to 'n text'")
+	expectQuiet(t, fmt.Sprintf(signs, "types => 'n text'"), "n / 1 / +4930 / +4931")
+	expectQuiet(t, fmt.Sprintf(signs, "types => 'n bigint'"), "n / 1 / 4930 / 4931")
 	for _, file := range []string{"long.csv", "long.jsonl"} {
-		expectWarning(t, "SELECT max(n) FROM '"+file+"'", "max / 9.007199254740992e+15", "rounds 9007199254740993", "declare it as numeric")
+		expectError(t, "SELECT max(n) FROM '"+file+"'", "rounds 9007199254740993", "'n numeric'", "'n double precision'")
+		const query = "CREATE TABLE t WITH (connector = 'file', path = '%s', types = 'n %s'); SELECT max(n) FROM t"
+		expectQuiet(t, fmt.Sprintf(query, file, "numeric"), "max / 9007199254740993")
+		expectQuiet(t, fmt.Sprintf(query, file, "double precision"), "max / 9.007199254740992e+15")
 		expectQuiet(t, "CREATE TABLE t (n numeric) WITH (connector = 'file', path = '"+file+"'); SELECT n FROM t", "n / 9007199254740993 / 0.00001")
 	}
 }
 
-func TestJoinedRowsAfterTheSampleAreReported(t *testing.T) {
+func TestJoinedRowsAfterTheSampleNeedAnOption(t *testing.T) {
 	inDirectory(t, files{"a.tsv": "n\ts\n1\tw\n2\t\"x\n3\ty\"\n"})
-	expectWarning(t, "SELECT count(*) FROM read_csv('a.tsv', sample_rows => 1)", "count / 2", "set quote to ''")
+	expectError(t, "SELECT count(*) FROM read_csv('a.tsv', sample_rows => 1, on_error => 'skip')", "a.tsv:3", "set quote to ''")
 	expectQuiet(t, "SELECT count(*) FROM read_csv('a.tsv', sample_rows => 1, quote => '')", "count / 3")
 }
 
@@ -147,6 +167,20 @@ func TestAJobThatReadQuotesResumesWhenTheyAreGuessedToBeText(t *testing.T) {
 		}
 	}
 	expect(t, "SELECT count(*) FROM 'out*.csv'", "count / 2")
+}
+
+// A job that started with a guess has the state of one that started with the option that confirms it.
+func TestAStoredJobMayAddTheOptionThatConfirmsAGuess(t *testing.T) {
+	const script = `CREATE TABLE out (k text) WITH (connector = 'file', path = 'out.csv'); INSERT INTO out SELECT k FROM read_csv('a.csv'%s)`
+	for _, option := range []string{"header => true", "delimiter => ','", `quote => '"'`, "types => 'k text'", "case_sensitive => true"} {
+		inDirectory(t, files{"a.csv": "k,n\na,1\n"})
+		for _, options := range []string{"", ", " + option} {
+			if _, log, code := run("-state-dir", "state", fmt.Sprintf(script, options)); code != 0 {
+				t.Errorf("%s: exit code %d: %s", option, code, log)
+			}
+		}
+		expect(t, "SELECT count(*) FROM read_csv('out*.csv', header => true)", "count / 1")
+	}
 }
 
 func writeParquet[T any](t *testing.T, name string, row T) {
@@ -169,7 +203,7 @@ func TestNamesMatchInAnyCase(t *testing.T) {
 		expectQuiet(t, `SELECT sum("Amount")`+union, "sum / 3")
 
 		// A stored job may combine the spellings itself.
-		expectWarning(t, `SELECT sum(coalesce("Amount", 0) + coalesce(amount, 0))`+union, "sum / 3", "Amount and amount", "declare the column")
+		expectQuiet(t, `SELECT sum(coalesce("Amount", 0) + coalesce(amount, 0))`+union, "sum / 3")
 		expectQuiet(t, "CREATE TABLE t (amount int) WITH (connector = 'file', path = '*."+format+"'); SELECT sum(amount) FROM t", "sum / 3")
 	}
 }
@@ -177,7 +211,17 @@ func TestNamesMatchInAnyCase(t *testing.T) {
 func TestACreatedTableKeepsEachSpelling(t *testing.T) {
 	inDirectory(t, files{"a.csv": "Amount\n1\n", "b.csv": "amount\n2\n"})
 	const table = "CREATE TABLE t %s WITH (connector = 'file', path = '*.csv', union_by_name = true); SELECT sum(%s) FROM t"
-	expectWarning(t, fmt.Sprintf(table, "", `coalesce("Amount", amount)`), "sum / 3", "Amount and amount", "declare the column")
+	expectQuiet(t, fmt.Sprintf(table, "", `coalesce("Amount", amount)`), "sum / 3")
+
+	// A job with state reads all columns of the table, so it cannot join the spellings.
+	const job = `CREATE TABLE t WITH (connector = 'file', path = '?.csv', union_by_name = true%s);
+		CREATE TABLE o (n bigint) WITH (connector = 'file', path = 'o/o.csv'); INSERT INTO o SELECT amount FROM t`
+	if _, log, code := run("-state-dir", "state", fmt.Sprintf(job, "")); code == 0 || !strings.Contains(log, "declare the column") {
+		t.Errorf("exit code %d: %s", code, log)
+	}
+	if _, log, code := run("-state-dir", "state", fmt.Sprintf(job, ", case_sensitive = true")); code != 0 {
+		t.Errorf("exit code %d: %s", code, log)
+	}
 	expectQuiet(t, fmt.Sprintf(table, "(amount int)", "amount"), "sum / 3")
 }
 
@@ -188,8 +232,12 @@ func TestSpellingsInOneFileStayApart(t *testing.T) {
 	})
 	expectQuiet(t, "SELECT sum(t) FROM read_csv('*.csv', union_by_name => true)", "sum / 1")
 	expectQuiet(t, "SELECT sum(t) FROM 'row.json'", "sum / 1")
-	expectWarning(t, "SELECT sum(t) FROM 'rows.json'", "sum / 1", "t and T")
-	expectWarning(t, "SELECT sum(t) FROM read_json('rows.json', sample_rows => 1)", "sum / 21", "key T", "is read as column t")
+	for _, sampled := range []int{0, 1} {
+		query := fmt.Sprintf("SELECT sum(t) FROM read_json('rows.json', sample_rows => %d", sampled)
+		expectError(t, query+")", "only in case", "set case_sensitive to false")
+		expectQuiet(t, query+", case_sensitive => false)", "sum / 21")
+		expectQuiet(t, query+", case_sensitive => true)", "sum / 1")
+	}
 }
 
 func TestSpellingsWithDifferentTypes(t *testing.T) {
@@ -211,12 +259,6 @@ func TestAnExistingNameIsNotAPattern(t *testing.T) {
 		expectQuiet(t, "SELECT sum(n) FROM '"+path+"'", "sum / "+want)
 	}
 	expectQuiet(t, "CREATE TABLE t (n int) WITH (connector = 'file', path = 'a[1].csv'); SELECT n FROM t", "n / 1")
-}
-
-func TestUnconfiguredQuotesAreReported(t *testing.T) {
-	inDirectory(t, files{"b.csv": "k,n\n'a',1\n"})
-	expectWarning(t, "SELECT k FROM 'b.csv'", "k / 'a'", "set quote to an apostrophe")
-	expectQuiet(t, "SELECT k FROM read_csv('b.csv', quote => '''')", "k / a")
 }
 
 func TestTruncatedParquetTimesAreReported(t *testing.T) {

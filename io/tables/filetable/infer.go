@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/script"
-	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -35,13 +34,9 @@ type sample struct {
 	// files is the number of files with data. file and row count the files, and the rows or headers, sampled so far.
 	files, file, row int
 	spellings        map[string]*spellings // by name in lower case
-	doubts           []doubt
-	givenTypes       map[string]value.Type // by the option types
-}
-
-// doubt records an uncertain guess that affects all columns.
-func (s *sample) doubt(format string, args ...any) {
-	s.doubts = append(s.doubts, doubt{message: fmt.Sprintf(format, args...)})
+	// doubt, if set, describes an uncertain guess of the dialect. A query must not read the table.
+	doubt      error
+	givenTypes map[string]value.Type // by the option types
 }
 
 // infer samples a table, and returns its columns.
@@ -126,14 +121,13 @@ func (s *sample) columns(t *script.Table) (columns []value.Field) {
 	}
 
 	for _, g := range s.fields {
+		typ, isFixed := fixed[g.name]
+		if csv != nil && !isFixed {
+			csv.questionMixture(g)
+		}
 		if csv != nil && csv.inferred[g.name].question != "" {
 			t.Undecided = append(t.Undecided, g.name)
-		} else if _, isGiven := s.givenTypes[g.name]; !isGiven && !t.Bool("all_text") {
-			for _, message := range g.mixtureWarnings(syntax.Quote(g.name), csv) {
-				s.doubts = append(s.doubts, doubt{column: g.name, message: message})
-			}
 		}
-		typ, isFixed := fixed[g.name]
 		if !isFixed {
 			typ = g.result()
 		}
@@ -208,8 +202,8 @@ type guess struct {
 	fields           []*guess // of a struct or row, or the element of an array
 	byName           map[string]*guess
 	spellings        *spellings // of a column
-	mixture          mixture
-	readings         readings // of a CSV column
+	mixture          mixture    // of a CSV column
+	readings         readings   // of a CSV column
 }
 
 func (g *guess) field(name string) *guess {
@@ -253,7 +247,6 @@ func (g *guess) addCell(cell string, readsMarkers bool) {
 
 // addJSON adds a valid JSON value.
 func (g *guess) addJSON(s string, depth int) {
-	g.mixture.addJSON(s)
 	switch c := s[0]; {
 	case c == 'n', g.kind == value.JSON:
 	case c == '"':

@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/datawarning"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/jsonio"
@@ -89,7 +88,7 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 	}
 	open := func(ctx context.Context, in *filesource.Input) (*jsonDecoder, func() error, error) {
 		next, err := input.Open(ctx, in)
-		d := &jsonDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), slotsByKey: slots, values: make([]span, len(r.slots)), seen: make([]bool, len(r.slots))}
+		d := &jsonDecoder{rowBuilder: r.newBuilder(in.File.Path), slotsByKey: slots, values: make([]span, len(r.slots)), seen: make([]bool, len(r.slots))}
 		d.cursor = in
 		for i := 0; i < len(r.slots) && err == nil; i++ {
 			d.seen[i], err = d.usePartition(i)
@@ -108,6 +107,9 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 	// Standard input cannot be checked in advance.
 	checksAtEnd := input.Bounded() && !input.Repeats()
 	return filesource.NewParallel(input.Files, true, r.numbering(input.Files, func(ctx context.Context, in *filesource.Input, rowsBefore int64) (filesource.Decoder[value.Row], error) {
+		if err := r.checkDoubts(); err != nil {
+			return nil, err
+		}
 		d, next, err := open(ctx, in)
 		d.rowNumber = rowsBefore
 		return d.skipping(func(max int, emit func(*value.Row, model.Timestamp)) error {
@@ -133,8 +135,6 @@ type jsonDecoder struct {
 	padded  []byte // the current row; see [paddingBytes]
 	values  []span // of the current row, by slot
 	seen    []bool
-	// warnedOfKey is set after the first warning of a key that was not sampled.
-	warnedOfKey bool
 }
 
 // A span locates a value in its row. It is zero if the row lacks the value.
@@ -187,9 +187,8 @@ func (d *jsonDecoder) slotOfOtherKey(key string) (int, error) {
 	if column < 0 {
 		return slot, d.extraColumnError(key, "the sample lacks that key", "set sample_rows to 0")
 	}
-	if slot >= 0 && !d.warnedOfKey {
-		d.warnedOfKey = true
-		d.warn(d.ctx, warncode.InputMisread, "folded key", d.path, fmt.Sprintf("key %.80s did not occur in the sample, and is read as column %s; if it is another column, set sample_rows to 0", key, d.slots[slot].Name))
+	if slot >= 0 && !d.caseInsensitive && d.isUsed(d.slots[slot]) {
+		return slot, tableErrorf("the sample lacks the key %.80q, which differs from column %s only in case; set case_sensitive to false to read it as that column, or to true to keep them apart", key, d.slots[slot].Name)
 	}
 	return slot, nil
 }
@@ -238,7 +237,7 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 		case s[0] != '"' || t.Kind.IsJSON():
 			v, err = value.FromJSON(*t, s, d.Zone)
 			if err == nil {
-				d.checkNumber(i, s, v)
+				err = d.checkNumber(i, s, v)
 			}
 		case d.Inferred && t.Kind <= value.Double:
 			err = value.Error(fmt.Sprintf("%.80s is a string, and not a %v", s, t))

@@ -1,6 +1,7 @@
 package filetable
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -11,12 +12,12 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 )
 
-// This file finds the columns that are read as text or jsonb, although they are mostly numbers, times or booleans.
+// This file finds the CSV columns that would be compared as text, although they are mostly numbers or times.
 
 const (
-	// maxExamples is the number of distinct values that a warning lists.
+	// maxExamples is the number of distinct values that a message lists.
 	maxExamples = 4
-	// A column with at most maxPlaceholders distinct words is reported however often they occur, as most values may be missing.
+	// A column with at most maxPlaceholders distinct words is doubtful however often they occur, as most values may be missing.
 	maxPlaceholders, maxPlaceholderBytes = 2, 20
 )
 
@@ -26,7 +27,6 @@ type valueClass int
 const (
 	numberClass valueClass = iota
 	timeClass
-	booleanClass
 	wordClass
 	classCount
 )
@@ -35,9 +35,8 @@ const (
 type mixture struct {
 	classes [classCount]tally
 	// These numbers are read as text. They are also counted in numberClass.
-	formatted, codes, quoted tally
-	// widths has bit n set if a number has n digits before its point, and bit 0 if a number is negative.
-	widths uint64
+	formatted, codes tally
+	hasFraction      bool
 }
 
 // A tally counts values, and keeps the first distinct ones.
@@ -85,56 +84,21 @@ func (m *mixture) add(text string, k value.Kind) {
 	switch {
 	case k == value.Unknown:
 	case k.IsNumber():
-		m.addNumber(text, k)
+		m.classes[numberClass].add(text, k)
+		m.hasFraction = m.hasFraction || strings.Contains(text, ".")
 	case k.IsTime():
 		m.classes[timeClass].add(text, k)
-	case k == value.Bool:
-		m.classes[booleanClass].add(text, k)
 	case isFormattedNumber(text):
 		m.formatted.add(text, k)
-		m.addNumber(text, value.Numeric)
+		m.classes[numberClass].add(text, value.Numeric)
 	case isCode(text) && strings.Trim(text[1:], "0123456789") == "":
 		m.codes.add(text, k)
-		m.addNumber(text, value.Numeric)
+		m.classes[numberClass].add(text, value.Numeric)
+	case text[0]-'0' <= 9 && (dayFirst.kindOf(text).IsTime() || monthFirst.kindOf(text).IsTime()):
+		m.classes[timeClass].add(text, value.Date)
 	default:
 		m.classes[wordClass].add(text, k)
 	}
-}
-
-func (m *mixture) addNumber(text string, k value.Kind) {
-	m.classes[numberClass].add(text, k)
-	whole, _, _ := strings.Cut(text, ".")
-	m.widths |= 1 << len(whole)
-	if text[0] == '-' {
-		m.widths |= 1
-	}
-}
-
-// addJSON counts a valid JSON value.
-func (m *mixture) addJSON(s string) {
-	switch s[0] {
-	case 'n':
-	case '"':
-		m.addString(s[1 : len(s)-1])
-	case '{':
-		m.add("{…}", value.Text)
-	case '[':
-		m.add("[…]", value.Text)
-	default:
-		m.add(s, kindOfText(s))
-	}
-}
-
-// addString counts the content of a JSON string.
-func (m *mixture) addString(text string) {
-	k := kindOfText(text)
-	switch {
-	case k == value.Unknown: // unlike an empty cell, it is not NULL
-		k = value.Text
-	case k.IsNumber():
-		m.quoted.add(text, k)
-	}
-	m.add(text, k)
 }
 
 // merge adds the values of another file.
@@ -144,8 +108,7 @@ func (m *mixture) merge(other *mixture) {
 	}
 	m.formatted.merge(other.formatted)
 	m.codes.merge(other.codes)
-	m.quoted.merge(other.quoted)
-	m.widths |= other.widths
+	m.hasFraction = m.hasFraction || other.hasFraction
 }
 
 // divide returns the most frequent class other than words, and all other values.
@@ -183,57 +146,56 @@ func (t *tally) list() string {
 	return strings.Join(quoted, ", ")
 }
 
-// mixtureWarnings returns the warnings about a column and its fields. The name is an expression for the column. csv is
-// nil unless the values are CSV cells.
-func (g *guess) mixtureWarnings(name string, csv *csvFormat) (messages []string) {
-	switch g.kind {
-	case value.Struct:
-		for _, field := range g.fields {
-			messages = append(messages, field.mixtureWarnings(fmt.Sprintf("(%s).%s", name, syntax.Quote(field.name)), nil)...)
-		}
-	case value.Array:
-		for _, element := range g.fields {
-			messages = append(messages, element.mixtureWarnings(name+"[i]", nil)...)
-		}
-	case value.Text, value.JSON:
-		if cause, remedy := g.mixture.explain(name, g.kind, csv); cause != "" {
-			messages = append(messages, fmt.Sprintf("column %s is read as %v because of %s; %s; to keep text, set types or all_text", name, g.kind, cause, remedy))
-		}
-	}
-	return messages
+// identifier matches a code with digits, such as 14a or PC 17599.
+var identifier = regexp.MustCompile(`^[A-Z ./_-]*\d[A-Z\d ./_-]*[a-z]?$`)
+
+// areIdentifiers reports whether the column's numbers name things, because they are whole and occur among codes.
+func (m *mixture) areIdentifiers() bool {
+	hasCodes := m.codes.count > 0 || slices.ContainsFunc(m.classes[wordClass].examples, identifier.MatchString)
+	return hasCodes && !m.hasFraction && m.formatted.count == 0
 }
 
-// explain returns the values that give a column the inferred kind, and a remedy. Both are empty for ordinary text.
-func (m *mixture) explain(name string, inferred value.Kind, csv *csvFormat) (cause, remedy string) {
+// questionMixture adds a question to a column that is text only because of a few values.
+func (c *csvFormat) questionMixture(g *guess) {
+	if g.kind != value.Text || c.inferred[g.name].question != "" {
+		return
+	}
+	cause, remedy := g.mixture.explain(syntax.Quote(g.name), c.options.Null)
+	if cause != "" {
+		question := fmt.Sprintf("column %s would be compared as text because of %s; to read it as text, set types to '%[1]s text'; %[3]s", g.name, cause, remedy)
+		c.inferred[g.name] = csvColumn{question: question}
+	}
+}
+
+// explain returns the values that make a column text, and the steps that convert it. Both are empty for ordinary text.
+// The table already has the given nulls.
+func (m *mixture) explain(name string, nulls []string) (cause, remedy string) {
 	typed, others := m.divide()
-	isSparse := others.arePlaceholders(maxPlaceholders) || others.arePlaceholders(maxExamples) && typed.count > len(others.examples)
-	if typed.count == 0 || typed.count < others.count && !isSparse {
+	isSparse := others.arePlaceholders(maxPlaceholders) && len(typed.examples) > len(others.examples)
+	if typed.count < 2 || typed.count <= others.count && !isSparse {
 		return "", ""
 	}
 
 	isNumber := typed.kind.IsNumber()
-	// Numbers of one width, such as postal codes, have the same order as their texts.
-	keepsOrder := inferred == value.Text && m.widths&(m.widths-1) == 0
-	cast := fmt.Sprintf("to read it as %v, use try_cast(%s AS %[1]v)", typed.kind, name)
+	cast := fmt.Sprintf("try_cast(%s AS %v) then converts it", name, typed.kind)
 	switch {
-	case isNumber && m.formatted.count > 0:
-		return "'" + m.formatted.examples[0] + "'", "to use it as a number, convert it with replace and a cast to numeric"
-	case isNumber && 2*m.codes.count >= typed.count:
+	case isNumber && m.areIdentifiers():
 		return "", ""
-	case others.count > 0 && csv != nil && m.codes.count == 0 && others.arePlaceholders(maxExamples):
-		return others.list(), fmt.Sprintf("to read it as %v, %s", typed.kind, nullRemedy(name, typed.kind, others.examples, csv.options.Null))
+	case others.count > 0 && m.codes.count == 0 && others.arePlaceholders(maxExamples):
+		return others.list(), cmp.Or(nullRemedy(others.examples, nulls), cast)
+	case isNumber && m.formatted.count > 0:
+		return m.formatted.list(), "replace and a cast to numeric then convert it"
 	case others.count > 0:
 		return others.list(), cast
-	case m.codes.count > 0 && !keepsOrder:
+	case m.codes.count > 0:
 		return m.codes.list(), cast
-	case m.quoted.count > 0 && !keepsOrder:
-		return "the quotes around " + m.quoted.examples[0], cast
 	}
 	return "", ""
 }
 
-// nullRemedy returns the steps that make the given words NULL in a CSV column. The table already has the given nulls.
-func nullRemedy(name string, k value.Kind, words, nulls []string) string {
+// nullRemedy returns the steps that make the given words NULL, or "" if the given nulls already list them, which means
+// that the cells are quoted.
+func nullRemedy(words, nulls []string) string {
 	nulls = slices.Clone(nulls)
 	known := len(nulls)
 	padded := false
@@ -253,8 +215,7 @@ func nullRemedy(name string, k value.Kind, words, nulls []string) string {
 		steps = append(steps, "set trim_space")
 	}
 	if steps == nil {
-		// The cell is quoted, so null_values does not apply to it.
-		return fmt.Sprintf("use nullif(%s, '%s')::%v", name, words[0], k)
+		return ""
 	}
-	return strings.Join(steps, " and ")
+	return "to read those values as NULL, " + strings.Join(steps, " and ")
 }

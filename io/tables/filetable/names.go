@@ -1,7 +1,6 @@
 package filetable
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -22,6 +21,12 @@ type spellings struct {
 	file, row int
 	// sameFile and sameRow are set if one file, or one row or header, has several of the names.
 	sameFile, sameRow bool
+}
+
+// separateSpellings lists names that are read as separate columns, with the step that makes them one.
+type separateSpellings struct {
+	names  []string
+	remedy string
 }
 
 // column returns the guess for a name in the current row or header, and adds the column if it is new.
@@ -67,21 +72,23 @@ func (s *sample) columnsOf(names []string, unionByName bool) []*guess {
 }
 
 // joinSpellings lets the only spelling of a name that the query reads stand for the other spellings. If the spellings
-// must stay apart although they probably mean one column, it adds a doubt.
+// must stay apart although they probably mean one column, it records them for [reading.checkDoubts].
 func (r *reading) joinSpellings(needed []bool) {
 	r.aliases = map[string]int{}
 	for i, s := range r.slots {
 		group := r.sample.spellings[strings.ToLower(s.Name)]
-		if group == nil || len(group.names) == 1 || group.sameRow || !needed[s.column] {
+		if group == nil || len(group.names) == 1 || group.sameRow || !needed[s.column] || r.caseSensitive {
 			continue
 		}
 
 		// A query that reads several spellings may combine them itself, and must not see a value twice.
 		readsOther := slices.ContainsFunc(r.slots, func(o slot) bool { return o.column != s.column && slices.Contains(group.names, o.Name) })
-		if readsOther || group.sameFile {
-			r.doubts = append(r.doubts, doubt{message: fmt.Sprintf(
-				"the names %s differ only in case and are read as separate columns; to read them as one, declare the column in CREATE TABLE",
-				strings.Join(group.names, " and "))})
+		if readsOther {
+			r.separateSpellings = append(r.separateSpellings, separateSpellings{group.names, "declare the column in CREATE TABLE"})
+			continue
+		}
+		if group.sameFile && !r.caseInsensitive {
+			r.separateSpellings = append(r.separateSpellings, separateSpellings{group.names, "set case_sensitive to false"})
 			continue
 		}
 		r.slots[i].joined = true
@@ -94,7 +101,7 @@ func (r *reading) joinSpellings(needed []bool) {
 // columnOf returns the column of the table that reads a name, or -1.
 func (r *reading) columnOf(name string) int {
 	i := slices.IndexFunc(r.Columns, func(c value.Field) bool { return c.Name == name })
-	if i < 0 {
+	if i < 0 && !r.caseSensitive {
 		i = slices.IndexFunc(r.Columns, func(c value.Field) bool { return strings.EqualFold(c.Name, name) })
 	}
 	if i < 0 {

@@ -20,6 +20,7 @@ const (
 	dayFirst                     // 31/01/2024
 	monthFirst                   // 01/31/2024
 	eitherFirst                  // 01/01/2024, which needs no order
+	yearFirst                    // 24/01/31
 	notationCount
 )
 
@@ -29,7 +30,7 @@ func declaredNotations(t *script.Table) (numbers, dates notation) {
 		numbers = map[string]notation{".": decimalPoint, ",": decimalComma}[t.Choice("decimal", ".", ",")]
 	}
 	if t.Has("date_order") {
-		dates = map[string]notation{"dmy": dayFirst, "mdy": monthFirst}[t.Choice("date_order", "dmy", "mdy")]
+		dates = map[string]notation{"dmy": dayFirst, "mdy": monthFirst, "ymd": yearFirst}[t.Choice("date_order", "dmy", "mdy", "ymd")]
 	}
 	return numbers, dates
 }
@@ -58,20 +59,47 @@ func standardNumber(cell string, f numbertext.Format) (string, bool) {
 	return string(number), ok
 }
 
+// splitDate returns the parts of a date that starts with one or two digits, or three empty strings.
+func splitDate(date string) (first, second, third string) {
+	i := strings.IndexAny(date, "./-")
+	if i < 1 || i > 2 {
+		return "", "", ""
+	}
+	second, third, _ = strings.Cut(date[i+1:], date[i:i+1])
+	return date[:i], second, third
+}
+
+// hasShortYear reports whether a cell has the form of a date with a year of two digits. With periods, all parts must
+// have two digits, because 1.2.10 is a version.
+func hasShortYear(cell string) bool {
+	date, _, _ := strings.Cut(strings.Trim(cell, " \t"), " ")
+	_, _, third := splitDate(date)
+	return len(third) == 2 && (len(date) == len("31.01.24") || !strings.Contains(date, "."))
+}
+
+// fullYear returns the year from 1970 to 2069 that ends in two digits, as PostgreSQL does.
+func fullYear(digits string) string {
+	if digits < "70" {
+		return "20" + digits
+	}
+	return "19" + digits
+}
+
 // standardDate converts a cell such as 31.1.2024 9:30. It returns any other cell unchanged.
 func standardDate(cell string, order notation) string {
 	date, clock, hasClock := strings.Cut(cell, " ")
-	i := strings.IndexAny(date, "./-")
-	if i < 1 || i > 2 {
-		return cell
+	day, month, year := splitDate(date)
+	switch order {
+	case monthFirst:
+		day, month = month, day
+	case yearFirst:
+		day, year = year, day
 	}
-	day, rest := date[:i], date[i+1:]
-	month, year, _ := strings.Cut(rest, date[i:i+1])
+	if len(year) == 2 && order != eitherFirst && hasShortYear(date) {
+		year = fullYear(year)
+	}
 	if len(year) != len("2024") || order == eitherFirst && twoDigits(day) != twoDigits(month) {
 		return cell
-	}
-	if order == monthFirst {
-		day, month = month, day
 	}
 	date = year + "-" + twoDigits(month) + "-" + twoDigits(day)
 	if !hasClock {
@@ -119,7 +147,7 @@ func (n notation) parse(t value.Type, cell string, zone *time.Location) (value.V
 	text, ok := n.standardize(cell)
 	v, err := value.ParseInput(t, text, zone)
 	if !ok || err != nil {
-		example := [...]string{decimalPoint: "1,200.5", decimalComma: "1.200,5", dayFirst: "31/01/2024", monthFirst: "01/31/2024", eitherFirst: "01/01/2024"}[n]
+		example := [...]string{decimalPoint: "1,200.5", decimalComma: "1.200,5", dayFirst: "31/01/2024", monthFirst: "01/31/2024", eitherFirst: "01/01/2024", yearFirst: "24/01/31"}[n]
 		return v, value.Error(fmt.Sprintf("%.80q is not a %v in the notation of %s", cell, t, example))
 	}
 	return v, nil
@@ -130,8 +158,8 @@ func notationRemedy(t value.Type, cell string) string {
 	switch {
 	case t.Kind.IsNumber() && (decimalPoint.kindOf(cell).IsNumber() || decimalComma.kindOf(cell).IsNumber()) && strings.Contains(cell, ","):
 		return "; if the column has separators, set decimal to ',' or '.'"
-	case t.Kind.IsTime() && !kindOfText(cell).IsTime() && (dayFirst.kindOf(cell).IsTime() || monthFirst.kindOf(cell).IsTime()):
-		return "; for dates that end with the year, set date_order to 'dmy' or 'mdy'"
+	case t.Kind.IsTime() && !kindOfText(cell).IsTime() && (dayFirst.kindOf(cell).IsTime() || monthFirst.kindOf(cell).IsTime() || yearFirst.kindOf(cell).IsTime()):
+		return "; for such dates, set date_order to 'dmy', 'mdy' or 'ymd'"
 	}
 	return "; if the value stands for NULL, add it to null_values"
 }

@@ -87,7 +87,7 @@ func parquetSource[T any](p *parquetFormat, r *reading, decode func(*parquetDeco
 		if err != nil {
 			return nil, err
 		}
-		d := &parquetDecoder{rowBuilder: r.newBuilder(ctx, in.File.Path), in: in, reader: reader}
+		d := &parquetDecoder{rowBuilder: r.newBuilder(in.File.Path), in: in, reader: reader}
 		return func(elements []T) (int, error) { return decode(d, elements) }, d.selectColumns()
 	}
 	input.Check = checkFiles(input.Files, open)

@@ -34,8 +34,10 @@ type reading struct {
 	// skips is set by on_error; see skip.go.
 	skips               bool
 	ignoresExtraColumns bool
-	// doubts has the uncertain guesses that affect this use.
-	doubts []doubt
+	// caseSensitive and caseInsensitive are both false unless the table has the option case_sensitive.
+	caseSensitive, caseInsensitive bool
+	// separateSpellings has the names that are separate columns, although they may mean one.
+	separateSpellings []separateSpellings
 	// aliases maps each spelling of a joined name to the column that reads it; see [reading.joinSpellings].
 	aliases map[string]int
 	// pipe is set if the table is read from the copy of a named pipe.
@@ -59,6 +61,8 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 	r, columns := &reading{Table: t, sample: s, pipe: pipe, split: t.Bool("split") || !t.Has("split") && !t.InOrder, unionByName: t.Bool("union_by_name")}, make([]expr.Eval, len(t.Columns))
 	r.skips = service.Skips(t)
 	r.ignoresExtraColumns = t.Bool("ignore_extra_columns")
+	r.caseSensitive = t.Bool("case_sensitive")
+	r.caseInsensitive = t.Has("case_sensitive") && !r.caseSensitive
 	if t.Has("types") && !t.Inferred {
 		t.Fail("types", "option types is for inferred columns, and the table declares them; remove it")
 	}
@@ -71,11 +75,6 @@ func read(p *model.Pipeline, t *script.Table, f format, s *sample, pipe *pipe, n
 		}
 	}
 	r.joinSpellings(needed)
-	for _, d := range s.doubts {
-		if d.column == "" || needed[r.columnOf(d.column)] {
-			r.doubts = append(r.doubts, d)
-		}
-	}
 	if t.EventTime != nil {
 		r.eventTime = t.EventTime(columns)
 	}
@@ -177,9 +176,7 @@ const chunkBytes, chunkSlack = 32 << 10, 2 << 10
 // A rowBuilder builds the rows of one split.
 type rowBuilder struct {
 	*reading
-	ctx            context.Context // has the job's log
-	path           string
-	warnedOfNumber []bool // by slot
+	path string
 	// absent has the value of each slot in a row that lacks its column: that of a Hive partition, or NULL.
 	absent []value.Value
 	chunk  []byte
@@ -193,13 +190,11 @@ type rowBuilder struct {
 	cursor    *filesource.Input
 }
 
-func (r *reading) newBuilder(ctx context.Context, path string) *rowBuilder {
-	r.warnOfDoubts(ctx)
+func (r *reading) newBuilder(path string) *rowBuilder {
 	return &rowBuilder{
-		reading: r, ctx: ctx, path: r.pipe.named(path),
-		warnedOfNumber: make([]bool, len(r.slots)),
-		absent:         slices.Repeat([]value.Value{value.Null}, len(r.slots)),
-		position:       r.positionPrefix(r.pipe.named(path)),
+		reading: r, path: r.pipe.named(path),
+		absent:   slices.Repeat([]value.Value{value.Null}, len(r.slots)),
+		position: r.positionPrefix(r.pipe.named(path)),
 	}
 }
 
@@ -221,6 +216,9 @@ func (b *rowBuilder) usePartition(i int) (found bool, err error) {
 
 // match returns, for each slot, the index of its column among the names of a file, or -1.
 func (b *rowBuilder) match(names []string) (columns []int, err error) {
+	if err := b.checkDoubts(); err != nil {
+		return nil, err
+	}
 	const differ = "set union_by_name to read files with different columns"
 	indexes := b.columnIndexes(names)
 	for i, s := range b.slots {
@@ -343,7 +341,10 @@ func (b *rowBuilder) setEventTime() (err error) {
 
 // invalid returns the error for a value that does not fit slot i. Without a cause, the value is NULL.
 func (r *reading) invalid(i int, cause error, otherRemedy string) error {
+	_, hasRemedy := cause.(tableError)
 	switch {
+	case hasRemedy:
+		return cause
 	case cause == nil:
 		return value.Error("the value is NULL; correct it, or remove NOT NULL or the primary key from the column")
 	case r.slots[i].joined:

@@ -20,6 +20,8 @@ type readings struct {
 	hasComma bool
 	// hasUndottedDate is set if a cell has a slash or a hyphen. Dates with periods always start with the day.
 	hasUndottedDate bool
+	// hasShortYear is set if a date has a year of two digits, which may also be its first part.
+	hasShortYear bool
 	// code is the first cell that may be a number or a code, such as 12E3. hasFloat is set by one that shows the former.
 	code     string
 	hasFloat bool
@@ -70,6 +72,7 @@ func (r *readings) add(cell string, k value.Kind) {
 			r.kinds[n] = widen(r.kinds[n], n.kindOf(cell))
 			r.hasComma = r.hasComma || strings.ContainsAny(cell, ",\u00a0\u202f")
 			r.hasUndottedDate = r.hasUndottedDate || k == value.Text && strings.ContainsAny(cell[:min(len(cell), 3)], "/-")
+			r.hasShortYear = r.hasShortYear || r.kinds[n].IsTime() && hasShortYear(cell)
 		}
 	}
 }
@@ -87,6 +90,7 @@ func (r *readings) merge(other *readings) {
 	}
 	r.hasComma = r.hasComma || other.hasComma
 	r.hasUndottedDate = r.hasUndottedDate || other.hasUndottedDate
+	r.hasShortYear = r.hasShortYear || other.hasShortYear
 	r.hasFloat = r.hasFloat || other.hasFloat
 }
 
@@ -107,7 +111,7 @@ func (r *readings) provenNumbers() notation {
 func (r *readings) provenDates() notation {
 	days, months := r.kinds[dayFirst].IsTime(), r.kinds[monthFirst].IsTime()
 	switch {
-	case r.kinds[standard] != value.Text:
+	case r.kinds[standard] != value.Text, r.hasShortYear:
 	case days && (!months || !r.hasUndottedDate):
 		return dayFirst
 	case months && !days:
@@ -155,14 +159,20 @@ func (r *readings) choose(all notations) (n notation, question string) {
 		}
 		return standard, fmt.Sprintf("the comma in %.40q may separate decimals or thousands; set decimal to ',' for the first, or to '.' for the second", r.example)
 
-	case r.kinds[dayFirst].IsTime() || r.kinds[monthFirst].IsTime():
+	case r.kinds[dayFirst].IsTime() || r.kinds[monthFirst].IsTime() || r.kinds[yearFirst].IsTime():
+		if all.declaredDates != standard && !r.kinds[all.declaredDates].IsTime() {
+			return standard, fmt.Sprintf("dates such as %.40q do not all fit date_order; correct that option", r.example)
+		}
 		for _, n := range []notation{all.declaredDates, r.provenDates()} {
 			if n != standard || !isText {
 				return n, ""
 			}
 		}
-		if all.dates != standard {
+		if all.dates != standard && r.kinds[all.dates].IsTime() {
 			return all.dates, ""
+		}
+		if r.hasShortYear {
+			return standard, fmt.Sprintf("%.40q may start with the day, the month or the year; set date_order to 'dmy', 'mdy' or 'ymd', which read the years 1970 to 2069", r.example)
 		}
 		if r.kinds[eitherFirst].IsTime() {
 			return eitherFirst, ""

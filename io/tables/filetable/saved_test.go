@@ -57,6 +57,7 @@ func TestAColumnTakesTheNotationThatFits(t *testing.T) {
 		"k;v\na;04.03.2024\nb;01.04.2024\n":           "2024-03-04,2024-04-01",
 		"k;v\na;31/01/2024\nb;01/02/2024\n":           "2024-01-31,2024-02-01",
 		"k;v\n31/01/2024;02/01/2024\n;01/02/2024\n":   "2024-01-02,2024-02-01",
+		"k;v\n31/01/2024;02/01/24\n;01/02/24\n":       "2024-01-02,2024-02-01",
 		"k;v\na;1/31/2024 9:05 PM\nb;2/1/2024 0:30\n": "2024-01-31 21:05:00,2024-02-01 00:30:00",
 	} {
 		inDirectory(t, files{"a.csv": content})
@@ -75,6 +76,8 @@ func TestADoubtfulReadingStopsUntilAnOptionSettlesIt(t *testing.T) {
 		{"k,v\na,10\nb,20\nTotal,30\n", "set totals", answers{"totals => 'skip'": "20", "totals => 'keep'": "30"}},
 		{"k,v\na,12E3\nb,1234\n", "set types", answers{"types => 'v text'": "12E3", "types => 'k text, v double precision'": "12000"}},
 		{"k,v\na,04/03/2024\n", "set date_order", answers{"date_order => 'dmy'": "2024-03-04", "date_order => 'mdy'": "2024-04-03"}},
+		{"k,v\na,04/03/24\nb,05/02/23\n", "set date_order", answers{"date_order => 'dmy'": "2024-03-04", "date_order => 'mdy'": "2024-04-03", "date_order => 'ymd'": "2005-02-23", "types => 'v text'": "05/02/23"}},
+		{"k,v\na,31.12.99 9:30\nb,01.01.00 0:00\n", "set date_order", answers{"date_order => 'dmy'": "2000-01-01 00:00:00"}},
 		{"Sales,May\nk,v\nx,1\ny,2\n", "set skip_lines to 1", answers{"skip_lines => 1": "2"}},
 	} {
 		inDirectory(t, files{"a.csv": c.content})
@@ -89,6 +92,28 @@ func TestOnlyAColumnThatIsUsedIsDoubtful(t *testing.T) {
 	inDirectory(t, files{"a.csv": "k;n;day;code\na;1.200;04/03/2024;12E3\n"})
 	expectQuiet(t, "SELECT k FROM 'a.csv'", "k / a")
 	expectQuiet(t, "CREATE TABLE t WITH (connector = 'file', path = 'a.csv'); SELECT k FROM t", "k / a")
+}
+
+func TestDatesMustFitTheDeclaredOrder(t *testing.T) {
+	inDirectory(t, files{"a.csv": "k,day\na,01/31/2024\n"})
+	expectError(t, "SELECT day FROM read_csv('a.csv', date_order => 'dmy')", "do not all fit date_order")
+}
+
+func TestEncodingsByName(t *testing.T) {
+	inDirectory(t, files{
+		"latin2.csv": "city,n\n\xa3\xf3d\xbc,1\n",
+		// The second bytes of these characters are a backslash and a bar.
+		"sjis.csv": "k|n\n\x95\\\x83||1\n", "sjis.jsonl": "{\"k\":\"\x95\\\"}\n", "sjis.json": "[{\"k\":\"\x95\\\"}]",
+		"utf16.csv": "k\x00,\x00n\x00\n\x00a\x00,\x001\x00\n\x00",
+	})
+	expectQuiet(t, "SELECT city FROM read_csv('latin2.csv', encoding => 'ISO-8859-2')", "city / Łódź")
+	expectError(t, "SELECT city FROM read_csv('latin2.csv', encoding => 'EUC-JP')", "latin2.csv:2", "is not EUC-JP; set encoding")
+	expectError(t, "SELECT city FROM read_csv('latin2.csv', encoding => 'polish')", "unknown encoding")
+	expectQuiet(t, `SELECT k, n FROM read_csv('sjis.csv', encoding => 'Shift_JIS', escape => '\')`, "k,n / 表ポ,1")
+	expectQuiet(t, "SELECT k FROM read_json('sjis.jsonl', encoding => 'Shift_JIS')", "k / 表")
+	expectError(t, "SELECT k FROM read_json('sjis.json', encoding => 'Shift_JIS')", "one row per line")
+	expectError(t, "SELECT * FROM 'utf16.csv'", "NUL byte", "set encoding")
+	expectQuiet(t, "SELECT * FROM read_csv('utf16.csv', encoding => 'utf-16le')", "k,n / a,1")
 }
 
 func TestDeclaredColumnsNeedTheirNotation(t *testing.T) {

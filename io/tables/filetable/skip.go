@@ -44,7 +44,10 @@ func (r *reading) describeRow(err error) (location, input string, reason error) 
 
 // skip sets b.row to a placeholder for the row with the given number, and reports whether err allows that.
 func (b *rowBuilder) skip(err error, number int64) bool {
-	if !b.skips || err == nil || errors.Is(err, errFound) || errors.Is(err, errExtraColumn) {
+	if !b.skips || err == nil || errors.Is(err, errFound) {
+		return false
+	}
+	if _, concernsTable := errors.AsType[tableError](err); concernsTable {
 		return false
 	}
 	location, input, reason := b.describeRow(err)

@@ -30,7 +30,7 @@ func TestOnErrorSkipsInvalidRows(t *testing.T) {
 			SELECT origin FROM rejected ORDER BY 1`, "origin / "+origins)
 	}
 	expect(t, table("large.csv")+"SELECT count(*) AS n FROM t", "n / 499500")
-	expect(t, "SELECT n FROM read_csv('a.csv', header => true, delimiter => ',', on_error => 'skip')", "n / 1 / x / 4")
+	expect(t, "SELECT n FROM read_csv('a.csv', header => true, delimiter => ',', types => 'n text', on_error => 'skip')", "n / 1 / x / 4")
 	expect(t, `CREATE TABLE t (at timestamptz, WATERMARK FOR at AS at) WITH (connector = 'file', on_error = 'skip', path = 'times.csv');
 		SELECT count(*) AS n FROM t`, "n / 2")
 }

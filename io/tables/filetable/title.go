@@ -84,7 +84,7 @@ func (h head) isBelowTitle(above []string, delimiter rune) bool {
 	if names[0] == "" { // the index of a data frame has no name
 		names = names[1:]
 	}
-	if !areNames(names) && (!areLabels(names) || !isName(names[0])) {
+	if !areNames(names) && (labelsOf(names) == noLabels || !isName(names[0])) {
 		return false
 	}
 

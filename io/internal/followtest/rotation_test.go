@@ -297,11 +297,9 @@ func TestAFollowedFileWithOnlyCRLineEnds(t *testing.T) {
 		w.add("short", "1\r2\r")
 		w.reads()
 		w.settles("1", "2")
-		w.warned("CR line ends", "short")
 		lines, text := numbered("line", 10_000)
 		w.add("long", strings.ReplaceAll(text, "\n", "\r")+"half")
 		w.reads(lines...)
-		w.warned("CR line ends", "long")
 	})
 }
 

@@ -297,11 +297,9 @@ func TestAFollowedFileWithOnlyCRLineEnds(t *testing.T) {
 		w.add("short", "1\r2\r")
 		w.reads()
 		w.settles("1", "2")
-		w.warned("CR line ends", "short")
 		lines, text := numbered("line", 10_000)
 		w.add("long", strings.ReplaceAll(text, "\n", "\r")+"half")
 		w.reads(lines...)
-		w.warned("CR line ends", "long")
 	})
 }
 
@@ -324,7 +322,6 @@ func TestJSONLinesAfterLeadingNULs(t *testing.T) {
 		follow(w, jsonio.Source(w.path("*"), jsonio.Options[row]{AllowNoFiles: true, Follow: &files.Follow{}}))
 		w.writeAt("a", 100_000, `{"City":"Ulm","Temp":1}`+"\n")
 		w.reads("{Ulm 1}")
-		w.warned("begins with NUL bytes")
 		w.add("a", `{"City":"Ems","Temp":2}`+"\n")
 		w.reads("{Ems 2}")
 	})

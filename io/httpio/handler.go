@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/util/httpauth"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
@@ -189,10 +188,10 @@ func (e *Endpoint) parseRequest(q *requestBuffers, r *http.Request, body []byte,
 	return id, nil
 }
 
-// checkID rejects a request without the declared header. A test's records need none, because a test repeats no request by itself.
+// checkID rejects a request without the declared ID. A test's records need none, because a test repeats no request by itself.
 func (e *Endpoint) checkID(messages []message.Message) *rejection {
 	o := &e.opts
-	if !e.expectsIDs || len(messages) == 0 || messages[0].ID != "" {
+	if !e.requiresIDs || len(messages) == 0 || messages[0].ID != "" {
 		return nil
 	}
 	if o.IDHeader != "" {
@@ -200,11 +199,12 @@ func (e *Endpoint) checkID(messages []message.Message) *rejection {
 	}
 
 	// Other services sign as a known provider does, but without its ID.
-	if ctx := e.jobCtx.Load(); ctx != nil {
-		warncode.MessageIDMissing.Report(*ctx, o.Inbox.Name).Warn("a request has no ID, so its retry would be processed again", "inbox", o.Inbox.Name,
-			"to do", "set IDHeader or IDField to the ID that this sender uses")
+	id := "header " + o.Signature.idHeader
+	if o.Signature.idField != "" {
+		id = "field " + o.Signature.idField
 	}
-	return nil
+	return newRejection(http.StatusBadRequest, "the request needs the %s, which identifies its retries; no event was stored; "+
+		"for a sender with another ID, set IDHeader or IDField in the job's httpio.Options, and for a sender without IDs, set AllowMissingIDs", id)
 }
 
 const maxIDBytes = 1024

@@ -18,7 +18,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -54,6 +53,9 @@ type Options struct {
 	// Stripe selects that provider's ID and, as the only credential, makes Inbox.DeduplicateFor default to four days.
 	// Without such a Signature, IDHeader or IDField, the job reports its guarantee as at least once.
 	IDField string
+	// AllowMissingIDs accepts a request without the ID that IDHeader or the Signature selects. Its retry is processed
+	// again, so the job reports its guarantee as at least once. The option does not apply to IDField.
+	AllowMissingIDs bool
 	// RejectReusedIDs responds with 422 if an ID was used for a different body. That is the default, except with
 	// Inbox.SkipReusedIDs, which the Signature of Stripe implies as the only credential.
 	//
@@ -81,10 +83,8 @@ type Endpoint struct {
 	largeRequestSlots chan struct{}
 	// bodyBytes limits the total size of the large bodies in memory. Requests that are not yet authenticated have
 	// their own limit, under the key false, so that they cannot lock out the others.
-	bodyBytes  map[bool]*semaphore.Weighted
-	expectsIDs bool // the reported guarantee relies on an ID in every request
-	// jobCtx receives data warnings, because the context of a request is not that of the job.
-	jobCtx atomic.Pointer[context.Context]
+	bodyBytes   map[bool]*semaphore.Weighted
+	requiresIDs bool // the reported guarantee relies on an ID in every request
 }
 
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
@@ -111,13 +111,20 @@ func Source(o Options) *Endpoint {
 	e.bodyBytes = map[bool]*semaphore.Weighted{false: semaphore.NewWeighted(budget), true: semaphore.NewWeighted(budget)}
 	receiver := inbox.Receiver{Listen: e.listen, MaxAhead: time.Minute, Err: o.validate()}
 	hasProvider := o.Signature.idHeader != "" || o.Signature.idField != ""
-	if e.expectsIDs = hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS); e.expectsIDs {
+	hasOnlyProvider := hasProvider && o.Token == "" && !o.Authenticated && !httpauth.UsesClientCerts(o.TLS)
+	if hasOnlyProvider {
 		o.Inbox.DeduplicateFor = cmp.Or(o.Inbox.DeduplicateFor, 4*24*time.Hour) // providers repeat an event for three days
 		if o.Signature.idField != "" && !o.RejectReusedIDs {
 			o.Inbox.SkipReusedIDs = true // Stripe's retries have other values in pending_webhooks
 		}
-	} else if e.expectsIDs = o.IDHeader != "" || o.IDField != ""; !e.expectsIDs {
+	}
+	switch {
+	case o.IDField == "" && o.IDHeader == "" && !hasOnlyProvider:
 		receiver.Duplicates = "a retried request without an ID is processed again; set IDHeader or IDField in httpio.Options"
+	case o.IDField == "" && o.AllowMissingIDs:
+		receiver.Duplicates = "a retried request without an ID is processed again; unset AllowMissingIDs in httpio.Options"
+	default:
+		e.requiresIDs = true
 	}
 	receiver.RejectReusedIDs = o.RejectReusedIDs || !o.Inbox.SkipReusedIDs
 	e.Inbox = inbox.New(o.Inbox, receiver)
@@ -155,7 +162,6 @@ func (o *Options) validate() error {
 // listen starts the endpoint's own server, if it has one.
 func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err error) {
 	log := ctxlog.FromContext(ctx)
-	e.jobCtx.Store(&ctx)
 	if e.opts.Listen == "" {
 		return func() {}, nil
 	}

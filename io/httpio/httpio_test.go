@@ -212,7 +212,7 @@ func TestTokensAndSignatures(t *testing.T) {
 		{httpio.Options{Signature: httpio.BodyHMAC("Sig", "secret")}, []string{"Sig", b64(mac("1"))}, []string{"Authorization", "Bearer "}},
 		{httpio.Options{Signature: httpio.StandardWebhooks("whsec_" + b64([]byte("secret")))}, standard(now), standard(old)},
 		{httpio.Options{Signature: httpio.StandardWebhooks(b64([]byte("secret")))}, svix(now), svix(old)},
-		{httpio.Options{Signature: httpio.Stripe("secret")}, stripe(now), stripe(old)},
+		{httpio.Options{Signature: httpio.Stripe("secret"), AllowMissingIDs: true}, stripe(now), stripe(old)},
 	} {
 		e, drain := start(t, c.opts)
 		wantResponse(t, e, newPost("1"), 401, "missing or wrong")

@@ -135,7 +135,7 @@ func TestIDField(t *testing.T) {
 
 func TestTheGuaranteeIsAtLeastOnceWithoutIDs(t *testing.T) {
 	for want, options := range map[runners.Level][]httpio.Options{
-		runners.AtLeastOnce: {{}, {Signature: httpio.BodyHMAC("Sig", "s")}, {Signature: httpio.Stripe("s"), Token: "t"}},
+		runners.AtLeastOnce: {{}, {Signature: httpio.BodyHMAC("Sig", "s")}, {Signature: httpio.Stripe("s"), Token: "t"}, {Signature: httpio.Stripe("s"), AllowMissingIDs: true}},
 		runners.ExactlyOnce: {{IDHeader: "Idempotency-Key"}, {IDField: "id"}, {Signature: httpio.Stripe("s")}},
 	} {
 		for _, o := range options {
@@ -157,11 +157,15 @@ func TestARequestWithoutTheDeclaredHeaderIsRejected(t *testing.T) {
 	wantData(t, got, "1")
 }
 
-func TestASignedRequestWithoutTheProvidersIDIsLoggedOnce(t *testing.T) {
-	e, logged := attach(t, httpio.Options{Signature: httpio.BodyHMAC("X-Hub-Signature-256", "secret")})
+func TestASignedRequestWithoutTheProvidersIDNeedsAnOption(t *testing.T) {
+	o := httpio.Options{Signature: httpio.BodyHMAC("X-Hub-Signature-256", "secret")}
+	e, _ := attach(t, o)
+	wantResponse(t, e, newPost("1", "X-Hub-Signature-256", sign("1")), 400, "needs the header X-GitHub-Delivery")
+
+	o.AllowMissingIDs = true
+	e, logged := attach(t, o)
 	wantResponse(t, e, newPost("1", "X-Hub-Signature-256", sign("1")), 202, "1")
-	wantResponse(t, e, newPost("1", "X-Hub-Signature-256", sign("1")), 202, "1")
-	if strings.Count(logged.String(), "has no ID") != 1 {
+	if strings.Contains(logged.String(), "WARN") {
 		t.Errorf("the log is %q", logged)
 	}
 }

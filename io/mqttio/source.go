@@ -28,7 +28,8 @@ type Options struct {
 	// Topics are the topic filters, such as "sensors/+/temperature".
 	Topics []string
 	// ID returns a message's unique ID, usually from its payload. MQTT has no message IDs, so without this function
-	// redelivered messages are duplicated. A message with an empty ID is not deduplicated.
+	// redelivered messages are duplicated. An empty result declares that the message has no ID: it is kept, and
+	// processed at least once.
 	ID func(message.Message) string
 	// Inbox configures the inbox. Its default name is "mqtt".
 	Inbox inbox.Options
@@ -187,9 +188,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 			filters.observe(ctx, m.Topic())
 			next := message.Message{Topic: m.Topic(), Data: m.Payload()}
 			if o.ID != nil {
-				if next.ID = o.ID(next); next.ID == "" {
-					broker.WarnNoID(ctx, in.String())
-				}
+				next.ID = o.ID(next)
 			}
 			messages = append(messages, next)
 		}

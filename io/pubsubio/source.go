@@ -21,8 +21,8 @@ import (
 type Options struct {
 	// URL names the subscription or queue, as in [pubsub.OpenSubscription].
 	URL string
-	// ID returns a message's unique ID. If it is nil, the source uses the IDs that SQS and Google Pub/Sub assign;
-	// with other services, redelivered messages are duplicated. A message with an empty ID is not deduplicated.
+	// ID returns a message's unique ID. If it is nil or returns "", the source uses the ID that SQS or Google Pub/Sub has
+	// assigned. With other services, such a message is kept, and is duplicated if it is redelivered.
 	ID func(*pubsub.Message) string
 	// Inbox configures the inbox. Its default name is "pubsub".
 	Inbox inbox.Options
@@ -40,14 +40,11 @@ func Source(opts Options) source.Source[message.Message] {
 		u.RawQuery = q.Encode()
 	}
 	s := &subscription{url: u, messageID: opts.ID}
-	if s.messageID == nil && hasStableIDs(u.Scheme) {
-		s.messageID = func(m *pubsub.Message) string { return m.LoggableID }
-	}
 	r := inbox.Receiver{Consume: func(ctx context.Context, in *inbox.Inbox) error { return s.consumeIntoInbox(ctx, in) }}
 	if err != nil {
 		r.Err = fmt.Errorf("pubsubio: %w", err)
 	}
-	if s.messageID == nil {
+	if s.messageID == nil && !hasStableIDs(u.Scheme) {
 		r.Duplicates = "the " + u.Scheme + " driver provides no stable message ID, so redelivered messages are duplicated; set pubsubio.Options.ID"
 	}
 	in := inbox.New(opts.Inbox, r)
@@ -116,9 +113,10 @@ func (s *subscription) runSession(ctx context.Context, in *inbox.Inbox, connecte
 		for _, m := range batch {
 			next := message.Message{Topic: topic, Key: m.Metadata[KeyAttribute], Data: m.Body, Attributes: m.Metadata}
 			if s.messageID != nil {
-				if next.ID = s.messageID(m); next.ID == "" {
-					broker.WarnNoID(ctx, in.String())
-				}
+				next.ID = s.messageID(m)
+			}
+			if next.ID == "" && hasStableIDs(s.url.Scheme) {
+				next.ID = m.LoggableID
 			}
 			messages = append(messages, next)
 		}

@@ -7,7 +7,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/url"
 	"regexp"
 	"sync"
@@ -124,12 +123,5 @@ func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]
 		}
 		clear(batch)
 		batch = batch[:0]
-	}
-}
-
-// WarnNoID reports that a user's ID function returned no ID, so redelivered messages cannot be deduplicated.
-func WarnNoID(ctx context.Context, name string) {
-	if log := warncode.MessageIDMissing.Report(ctx, name); log.Enabled(ctx, slog.LevelWarn) {
-		log.Warn("the ID function returned an empty ID; such messages are duplicated if the broker redelivers them", "source", name)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"unicode/utf8"
 	"unsafe"
@@ -18,7 +17,6 @@ import (
 // A decoder reads the rows of one split into a reused variable. It is not generic, so it is compiled only once.
 type decoder struct {
 	*readPlan
-	ctx    context.Context // carries the job's logger
 	in     *filesource.Input
 	values *valueReader // nil for Lines
 	// consume, if set, receives each row instead of the variable; see [Records].
@@ -36,7 +34,7 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer
 		return nil, err
 	}
 	v := reflect.ValueOf(pointer)
-	d := &decoder{readPlan: p, ctx: ctx, in: in, rowPointer: pointer, rowValue: v.Elem(), rowAddress: v.UnsafePointer()}
+	d := &decoder{readPlan: p, in: in, rowPointer: pointer, rowValue: v.Elem(), rowAddress: v.UnsafePointer()}
 	if d.rowValue.Kind() == reflect.Struct {
 		d.rowMemory = unsafe.Slice((*byte)(d.rowAddress), d.rowValue.Type().Size())
 	}
@@ -49,14 +47,6 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, pointer
 
 // next reads a row into the variable, which must be zero. Reading can continue after a *RowError.
 func (d *decoder) next() error {
-	err := d.read()
-	if err == io.EOF {
-		d.onSplitEnded(d.ctx, d.in)
-	}
-	return err
-}
-
-func (d *decoder) read() error {
 	if d.values != nil {
 		row, err := d.values.next()
 		if err != nil {
@@ -151,7 +141,6 @@ func (d *decoder) decode(b []byte, checkUTF8 bool) *fieldError {
 			return f
 		}
 	}
-	d.fieldMonitor.Observe(d.ctx, b)
 	if d.eventTimeField != nil {
 		return d.eventTimeField.check(d.rowAddress, d.shape, b)
 	}

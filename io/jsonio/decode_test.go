@@ -3,19 +3,14 @@ package jsonio_test
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/jsonio"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -39,37 +34,30 @@ func TestRowsThatWouldExpandTooMuchAreRejected(t *testing.T) {
 	wantErrorContaining(t, errorOf(tryReadRowsUntyped[map[string]any](t, `{"a":`+strings.Repeat(`[`, 20_000))), "maximum nesting depth of 10000")
 }
 
-func TestAFieldThatNoRowHasIsReported(t *testing.T) {
-	dir := t.TempDir()
-	for name, content := range map[string]string{"a": `{"txet":"a","next":{}}`, "b": `{"n":0}`} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o666); err != nil {
-			t.Fatal(err)
-		}
-	}
+func TestAMisspelledKeyIsInvalid(t *testing.T) {
+	wantErrorContaining(t, errorOf(tryReadRowsUntyped[item](t, `{"txet":"a","n":1}`)), `similar key "txet"`)
+}
+
+func TestAFieldThatNoRowHasIsQuiet(t *testing.T) {
 	var p model.Pipeline
 	var log bytes.Buffer
-	jsonio.Write(jsonio.Read(&p, dir+"/*", jsonio.Options[item]{}), t.TempDir()+"/out", jsonio.WriteOptions{})
-	_, err := direct.Runner{Parallelism: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
-	wantEqual(t, err, nil)
-	if got := log.String(); strings.Count(got, "WARN") != 1 || !strings.Contains(got, "field=text") || !strings.Contains(got, "txet") {
-		t.Errorf("the log is: %s", got)
+	path := file(t, strings.Repeat(`{"n":1,"body":"a"}`+"\n", 200))
+	transforms.ForEach(jsonio.Read(&p, path, jsonio.Options[item]{}), func(item) {})
+	_, err := direct.Runner{Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
+	if err != nil || strings.Contains(log.String(), "WARN") {
+		t.Errorf("%v; the log is: %s", err, &log)
 	}
 }
 
-func TestAFieldThatNoRowOfAFollowedFileHasIsReported(t *testing.T) {
-	var p model.Pipeline
-	var log bytes.Buffer
-	stop, rows := make(chan struct{}), 0
-	path := file(t, strings.Repeat(`{"n":1,"body":"a"}`+"\n", 200))
-	transforms.ForEach(jsonio.Read(&p, path, jsonio.Options[item]{Follow: &files.Follow{}}), func(item) {
-		if rows++; rows == 200 {
-			close(stop)
-		}
-	})
-	_, err := direct.Runner{Parallelism: 1, Stop: stop, Logger: slog.New(slog.NewTextHandler(&log, nil))}.Run(t.Context(), &p)
-	if !errors.Is(err, runners.ErrStopped) || strings.Count(log.String(), "field=text") != 1 {
-		t.Errorf("%v; the log is: %s", err, &log)
+func TestAnEventTimeInTheWrongUnitIsInvalid(t *testing.T) {
+	type row struct{ At int64 }
+	read := func(unit time.Duration) error {
+		var p model.Pipeline
+		rows := jsonio.Read(&p, file(t, `{"At":1709294400}`), jsonio.Options[row]{TimeField: "At", TimeUnit: unit})
+		return errorOf(direct.Collect(t.Context(), rows))
 	}
+	wantErrorContaining(t, read(time.Millisecond), "correct TimeUnit")
+	wantEqual(t, read(time.Second), nil)
 }
 
 type stamps struct {

@@ -39,8 +39,8 @@ type Options[T any] struct {
 	// RefuseUnknown makes a row bad if it has a field that its struct lacks, at any depth. Otherwise such fields are skipped.
 	RefuseUnknown bool
 	// RefuseMissing makes a row bad if it lacks a field of its struct, at any depth, or has null for a field that cannot
-	// be nil. Otherwise such fields are zero, and a warning is logged if a field is absent from every row. Pointer fields
-	// and fields tagged omitempty or omitzero are optional and may always be missing.
+	// be nil. Otherwise such fields are zero, unless the row has a key that is evidently a misspelling of the field.
+	// Pointer fields and fields tagged omitempty or omitzero are optional and may always be missing.
 	RefuseMissing bool
 	// TimeField is the JSON name of the event time field of T; "meta.at" denotes a nested field. The field must be a
 	// [time.Time], a [model.Timestamp], a timestamp string, or a number with a TimeUnit. A row without it is bad,
@@ -50,8 +50,8 @@ type Options[T any] struct {
 	// TimeUnit is the unit of a numeric TimeField, measured from the Unix epoch: time.Second, Millisecond,
 	// Microsecond or Nanosecond. A time outside the years 1 to 9999 makes the row bad.
 	//
-	// Unix seconds parsed as milliseconds become times in January 1970. The job warns of such event times, and if the
-	// first value of a time field would be recent in a larger unit.
+	// A time in January 1970 that would be recent in a larger unit makes the row bad too. If such times are right, set
+	// EventTime instead.
 	TimeUnit time.Duration
 	// TimeLayout is the layout of the TimeField and of all [time.Time] and [model.Timestamp] fields: a layout of
 	// [time.Parse], or "unix", "unixms", "unixus" or "unixns" for numbers. A struct tag such as `layout:"02.01.2006"`

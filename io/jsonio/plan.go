@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +20,6 @@ type readPlan struct {
 	files            *filesource.Files
 	shape            *jsondecode.Shape
 	jsonDecoder      *jsondecode.Decoder
-	fieldMonitor     *jsondecode.FieldMonitor // nil with RefuseMissing
 	layout           Layout
 	encoding         charset.Encoding
 	cursorChecksUTF8 bool // the cursor flags lines that may not be UTF-8
@@ -33,9 +31,6 @@ type readPlan struct {
 	// unsplittable is set if an input file is large enough to split, but does not have one row per line and so cannot be
 	// split.
 	unsplittable atomic.Bool
-
-	mu              sync.Mutex
-	unfinishedPaths map[string]bool // paths of listed files not yet read to the end
 }
 
 // describeFormat describes the file format. It includes the layout, because positions are not portable between layouts.
@@ -48,34 +43,6 @@ func (p *readPlan) describeFormat() string {
 		format += fmt.Sprintf(", time in %q", p.eventTimeField.name)
 	}
 	return format
-}
-
-// onFilesListed is called with all files of a bounded input before any is read.
-func (p *readPlan) onFilesListed(ctx context.Context, files []filesource.File) error {
-	p.mu.Lock()
-	p.unfinishedPaths = map[string]bool{}
-	for _, f := range files {
-		if f.Size > 0 {
-			p.unfinishedPaths[f.Path] = true
-		}
-	}
-	p.mu.Unlock()
-	return p.detectUnsplittableFiles(ctx, files)
-}
-
-// onSplitEnded logs the struct fields that no row contained, once the last file of a bounded input has been read.
-func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
-	if p.files.Options.Follow != nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if in.File.Format != compression.None || in.Offset() >= in.File.Size {
-		delete(p.unfinishedPaths, in.File.Path)
-	}
-	if len(p.unfinishedPaths) == 0 {
-		p.fieldMonitor.Report(ctx)
-	}
 }
 
 // detectUnsplittableFiles sets p.unsplittable if a file that is large enough to split does not have one row per line.

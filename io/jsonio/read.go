@@ -134,7 +134,6 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 	p.jsonDecoder = jsondecode.New(row, jsondecode.Options{
 		Times: times, MaxDecodedBytes: cmp.Or(o.MaxDecodedBytes, max(jsondecode.DefaultMaxDecodedBytes, 4*min(p.maxRecordBytes, math.MaxInt/4))),
 	})
-	p.fieldMonitor = p.jsonDecoder.NewFieldMonitor(pattern, o.Follow == nil)
 	if p.strictChecks == (strictFieldChecks{rejectMissing: true}) {
 		p.requiredRanges, _ = requiredFieldRanges(p.shape, 0)
 	}
@@ -152,7 +151,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		layoutErr = fmt.Errorf("Layout is %v; use a jsonio constant, such as jsonio.Lines", o.Layout)
 	}
 	p.files = &filesource.Files{
-		Name: "jsonio", ZeroTimeIsMissing: hasEventTime, Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.jsonDecoder.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
+		Name: "jsonio", ZeroTimeIsMissing: hasEventTime, Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.jsonDecoder.Err(), timeErr, layoutErr), Check: p.detectUnsplittableFiles, AnyUnsplittable: p.unsplittable.Load,
 		Options: filesource.Options{
 			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
 			Unsplittable: o.Layout > Lines, SelfDelimited: true, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.rejectNonJSON, CheckUTF8: true},

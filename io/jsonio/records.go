@@ -24,7 +24,7 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.JSON]
 		d, err := p.newDecoder(ctx, in, new(object))
 		return func(consume records.JSONConsumer) error {
 			d.consume = consume
-			return d.read()
+			return d.next()
 		}, err
 	}}
 }

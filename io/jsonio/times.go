@@ -21,8 +21,12 @@ var (
 	timeType      = reflect.TypeFor[time.Time]()
 	timestampType = reflect.TypeFor[model.Timestamp]()
 
-	year10000 = model.TimestampOf(time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))
+	february1970 = model.TimestampOf(time.Date(1970, 2, 1, 0, 0, 0, 0, time.UTC))
+	year10000    = model.TimestampOf(time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))
 )
+
+// epochLayouts has the layout of each TimeUnit that is not the largest.
+var epochLayouts = map[time.Duration]string{time.Millisecond: "unixms", time.Microsecond: "unixus", time.Nanosecond: "unixns"}
 
 // A timeField extracts the event time from a row field. It uses offsets because reflection would move each row to
 // the heap.
@@ -38,11 +42,12 @@ type timeField struct {
 	offset         uintptr
 	kind           reflect.Kind // Struct means time.Time
 	unit           time.Duration
+	epochLayout    string          // from epochLayouts
 	textParser     timetext.Parser // for a string field without a unit
 }
 
 func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.Duration, text timetext.Parser) (*timeField, error) {
-	f := &timeField{name: name, unit: unit, textParser: text}
+	f := &timeField{name: name, unit: unit, epochLayout: epochLayouts[unit], textParser: text}
 	t := f.followPointers(row)
 	for rest := name; rest != ""; {
 		if s.Kind != jsondecode.Struct {
@@ -185,6 +190,11 @@ func (f *timeField) check(row unsafe.Pointer, s *jsondecode.Shape, b []byte) *fi
 		return fieldErrorf(f.name, "value is outside the years 1 to 9999 in units of %v; check TimeUnit", f.unit)
 	case !f.optional && (t == model.NoTimestamp || t == 0 && !hasValue(s, b, f.fieldIndexPath)):
 		return fieldErrorf(f.name, "the event time is missing; to allow this, make the field a pointer")
+	case t > 0 && t < february1970 && f.epochLayout != "":
+		number := float64(t) * float64(time.Microsecond) / float64(f.unit)
+		if jsondecode.LikelierLayout(f.epochLayout, number, t.Time()) != "" {
+			return fieldErrorf(f.name, "value is in January 1970 in units of %v, but recent in a larger unit; correct TimeUnit, or set EventTime instead if 1970 is right", f.unit)
+		}
 	}
 	return nil
 }

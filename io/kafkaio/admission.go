@@ -60,8 +60,10 @@ func (a *admission) convert(ctx context.Context, r *Record, m *model.Meta) (*kgo
 
 	if chosen := a.sink.chosenTimestamp(r, m); !chosen.IsZero() {
 		out.Timestamp = chosen
-		warnIfExpired(ctx, out, a.retention)
-		return out, nil
+		if a.sink.AllowExpiredTimestamps {
+			return out, nil
+		}
+		return out, checkNotExpired(out, a.retention)
 	}
 	if !expiresEarly(out.Timestamp, a.retention) {
 		return out, nil

@@ -1,8 +1,7 @@
 package kafkaio
 
 import (
-	"context"
-	"log/slog"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -10,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
 )
 
 // Brokers delete records by timestamp, so the results of a backfill would expire at once if they had their event time.
@@ -61,14 +60,15 @@ func takeEventTime(r *Record, timestamp model.Timestamp) model.Timestamp {
 	return model.Timestamp(millis * 1000)
 }
 
-// warnIfExpired reports a record whose timestamp the program has chosen, and which is already older than the retention.
-func warnIfExpired(ctx context.Context, r *kgo.Record, retention kafkautil.Retention) {
+// checkNotExpired returns an error if the timestamp that the program has chosen is already older than the retention.
+func checkNotExpired(r *kgo.Record, retention kafkautil.Retention) error {
 	if retention.Period == 0 || time.Since(r.Timestamp) <= retention.Period {
-		return
+		return nil
 	}
-	if log := warncode.MessagesAtRisk.Report(ctx, r.Topic); log.Enabled(ctx, slog.LevelWarn) {
-		log.Warn("the job sets a timestamp that is older than the retention of its topic, so the brokers may delete the record within minutes",
-			"topic", r.Topic, "timestamp", r.Timestamp.UTC(), "retention", retention.Period,
-			"to do", "raise the topic's retention.ms, or remove WriteOptions.Timestamp or the METADATA column; then write any deleted results again")
-	}
+	err := fmt.Errorf("kafkaio: the record with the key %.40q has the timestamp %v, which is older than the retention of topic %s (%v), so the brokers would delete it within minutes; "+
+		"raise the topic's retention.ms, or remove WriteOptions.Timestamp (in SQL, the METADATA column), or accept the loss with WriteOptions.AllowExpiredTimestamps (allow_expired_timestamps = true)",
+		r.Key, r.Timestamp.UTC(), r.Topic, retention.Period)
+
+	// The record is valid, and a backfill would turn all of its results into dead letters.
+	return transforms.Permanent(transforms.NoDeadLetter(err))
 }

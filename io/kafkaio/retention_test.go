@@ -151,13 +151,21 @@ func TestATimeRangeOfABackfillIsSelectedByEventTime(t *testing.T) {
 	})
 }
 
-func TestAChosenTimestampIsKeptEvenIfItHasExpired(t *testing.T) {
+func TestAChosenTimestampThatHasExpiredNeedsAnOption(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
 	c.configure(t, topic, "retention.ms", "86400000")
 	chosen := timestampAtSecond(5)
 	opts := kafkaio.WriteOptions{Cluster: c.Cluster, Topic: topic, Timestamp: func(*kafkaio.Record) time.Time { return chosen }}
-	if log := writeAt(t, opts, timestampAtSecond(0), timestampAtSecond(1)); strings.Count(log, "raise the topic's retention.ms") != 1 {
+	refusing := start(t, opts)
+	err := refusing.w.Write(t.Context(), &kafkaio.Record{Key: []byte("k")}, &model.Meta{})
+	refusing.w.Close()
+	if err == nil || !strings.Contains(err.Error(), "AllowExpiredTimestamps") {
+		t.Fatalf("got %v", err)
+	}
+
+	opts.AllowExpiredTimestamps = true
+	if log := writeAt(t, opts, timestampAtSecond(0), timestampAtSecond(1)); log != "" {
 		t.Errorf("the log is %q", log)
 	}
 	if r := c.firstRecord(t, topic); !r.Timestamp.Equal(chosen) || len(r.Headers) != 1 {

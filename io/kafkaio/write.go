@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -36,8 +34,11 @@ type WriteOptions struct {
 	// topics. The default is [Murmur2], as in the Java client.
 	Partitioner Partitioner
 	// Timestamp returns the timestamp of a record, except for a retraction. If it is nil or returns the zero time, the
-	// record has the default that [Sink] describes. Brokers delete a record whose timestamp is older than the retention.
+	// record has the default that [Sink] describes. A timestamp that is older than the topic's retention fails the job,
+	// because the brokers would delete its record within minutes.
 	Timestamp func(r *Record) time.Time
+	// AllowExpiredTimestamps writes such records instead.
+	AllowExpiredTimestamps bool
 	// Upserts treats the topic as a keyed table, which may be compacted: the last record for a key wins. The sink
 	// then accepts retractions; see [Sink]. With at-least-once writes, a crash may leave records that should have
 	// been deleted. Each record needs a key, and Partition must depend only on the key.
@@ -61,11 +62,7 @@ type WriteOptions struct {
 // retraction goes to the dead letters and also deletes its row, provided that the tombstone (the key and headers) fits
 // the topic's limit.
 func Write(c model.PCollection[Record], opts WriteOptions, transformOpts ...model.Option) {
-	s := Sink(opts).(*topicSink)
-	if opts.Upserts {
-		s.checkValue = rowcheck.For(c.Collection(), reflect.TypeFor[rowcheck.Encoded]())
-	}
-	rejects.Write(c, s, transformOpts)
+	rejects.Write(c, Sink(opts), transformOpts)
 }
 
 // Sink returns a sink that writes records to topics. It ignores a record's Partition and Offset. The Kafka timestamp
@@ -111,7 +108,6 @@ func Sink(opts WriteOptions) sink.Sink[Record] {
 type topicSink struct {
 	WriteOptions
 	hasOpened     atomic.Bool           // Open has reached the cluster
-	checkValue    rowcheck.Func         // nil if every value may replace its key's previous value
 	checkedLimits kafkautil.BatchLimits // the size limits that CheckElement applies
 
 	mu                 sync.Mutex

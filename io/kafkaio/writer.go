@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/kafkautil"
-	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
 	"github.com/millrace/millrace/model"
 )
 
@@ -91,10 +90,6 @@ func (s *topicSink) toClientRecord(r *Record, m *model.Meta) (*kgo.Record, error
 		}
 		if m.Pane.Retraction {
 			out.Value = nil
-		} else if s.checkValue != nil {
-			if err := s.checkValue((*rowcheck.Encoded)(&out.Value)); err != nil {
-				return nil, fmt.Errorf("kafkaio: topic %s: %w", out.Topic, err)
-			}
 		}
 	}
 	return out, nil

@@ -37,7 +37,8 @@ type JSONOptions struct {
 //   - A key that matches a field exactly wins over keys that differ in case.
 //   - In an interface value, a number that would lose precision as a float64 becomes a [json.Number].
 //   - Timestamps need not be RFC 3339, and the decoded size is limited; see [JSONOptions].
-//   - A field that no message contains is logged as a warning, unless it is a pointer or tagged omitempty or omitzero.
+//   - A key that is evidently a misspelling of a missing field is an error, unless the field is a pointer or tagged
+//     omitempty or omitzero. So is a Unix time in January 1970 that would be recent in a larger unit.
 //   - The value null is an error, unless T can be nil.
 func JSON[T any]() Codec[T] { return JSONWith[T](JSONOptions{}) }
 
@@ -45,24 +46,19 @@ func JSON[T any]() Codec[T] { return JSONWith[T](JSONOptions{}) }
 func JSONWith[T any](o JSONOptions) Codec[T] {
 	t := reflect.TypeFor[T]()
 	d := jsondecode.NewMessageDecoder(t, o.TimeLayout, o.Zone, o.MaxDecodedBytes)
-	return &jsonCodec[T]{d, d.NewFieldMonitor("", false), jsondecode.IsNullable(t)}
+	return &jsonCodec[T]{d, jsondecode.IsNullable(t)}
 }
 
 type jsonCodec[T any] struct {
-	decoder      *jsondecode.Decoder
-	fieldMonitor *jsondecode.FieldMonitor
-	nullable     bool
+	decoder  *jsondecode.Decoder
+	nullable bool
 }
 
-func (c *jsonCodec[T]) Unmarshal(ctx context.Context, data []byte, v *T) error {
+func (c *jsonCodec[T]) Unmarshal(_ context.Context, data []byte, v *T) error {
 	if !c.nullable && jsondecode.IsNull(data) {
 		return jsondecode.ErrNull
 	}
-	if err := c.decoder.Decode(data, v); err != nil {
-		return err
-	}
-	c.fieldMonitor.Observe(ctx, data)
-	return nil
+	return c.decoder.Decode(data, v)
 }
 
 func (*jsonCodec[T]) Marshal(v T) ([]byte, error) { return json.Marshal(v) }

@@ -5,6 +5,7 @@
 //   - A key that matches a field exactly wins over keys that differ in case.
 //   - In an interface value, a number that would lose precision as a float64 becomes a json.Number.
 //   - Timestamps may have any format that package timetext accepts.
+//   - A record is rejected if it evidently misspells a required field, or has a Unix time in the wrong unit.
 //   - A record whose decoded size exceeds a limit is rejected before it is decoded.
 //
 // Structs of scalars are decoded by this package (flat.go), and all other types by a JSON library. Records to which one
@@ -41,7 +42,7 @@ type Options struct {
 	MaxDecodedBytes int
 }
 
-// An Error reports an invalid timestamp or an exceeded limit.
+// An Error reports an invalid timestamp, a misspelled field or an exceeded limit.
 type Error struct {
 	Field string // dotted path, or "" for the whole record
 	Err   error
@@ -62,8 +63,6 @@ type Decoder struct {
 	shape           *Shape
 	err             error
 	fastPathDecoder valueDecoder // nil unless the type is a struct that flat.go supports
-	// structTypes is the set of struct types that occur, at any depth, in the decoded type.
-	structTypes map[reflect.Type]bool
 	// maxUncheckedRecordBytes is the record size up to which MaxDecodedBytes cannot be exceeded.
 	maxUncheckedRecordBytes int
 	hasUpperCaseField       bool // a field name has an upper-case letter
@@ -71,15 +70,12 @@ type Decoder struct {
 	// path. It is also set once a timestamp has needed rewriting, because similar records would fail on the fast path and
 	// be decoded twice. It affects only speed.
 	inspectAll atomic.Bool
-	// earlyWarningCount counts the warnings about absent fields that FieldMonitors have logged or scheduled before observing
-	// the usual number of records. It is limited by maxEarlyReports.
-	earlyWarningCount atomic.Int32
 }
 
 // New returns a decoder for values of type t. Invalid options are reported by Err and by Decode.
 func New(t reflect.Type, opts Options) *Decoder {
 	opts.MaxDecodedBytes = cmp.Or(opts.MaxDecodedBytes, DefaultMaxDecodedBytes)
-	d := &Decoder{opts: opts, err: opts.Times.Validate(), maxUncheckedRecordBytes: opts.MaxDecodedBytes, structTypes: map[reflect.Type]bool{}}
+	d := &Decoder{opts: opts, err: opts.Times.Validate(), maxUncheckedRecordBytes: opts.MaxDecodedBytes}
 	if opts.MaxDecodedBytes < 0 {
 		d.err = errors.Join(d.err, errors.New("MaxDecodedBytes is negative; 0 means the default"))
 	}
@@ -106,9 +102,6 @@ func (d *Decoder) analyzeShape(s *Shape, layout string, visited map[*Shape]bool)
 		// An element takes at least two bytes of JSON, including its comma.
 		d.maxUncheckedRecordBytes = min(d.maxUncheckedRecordBytes, d.opts.MaxDecodedBytes/(s.Elem.valueBytes+mapOverheadBytes+mapEntryOverheadBytes)*2)
 		d.analyzeShape(s.Elem, layout, visited)
-	}
-	if s.Kind == Struct {
-		d.structTypes[s.Type] = true
 	}
 	for _, f := range s.Fields {
 		d.hasUpperCaseField = d.hasUpperCaseField || f.Name != strings.ToLower(f.Name)
@@ -139,7 +132,7 @@ func (d *Decoder) Decode(b []byte, pointer any) error {
 	}
 	if len(b) <= d.maxUncheckedRecordBytes && !d.inspectAll.Load() && (!d.hasUpperCaseField && keysAreLowerCase(b) || keysAreDistinct(b)) {
 		if quick.Unmarshal(b, pointer) == nil {
-			return nil
+			return d.checkDecoded(b, pointer)
 		}
 		reflect.ValueOf(pointer).Elem().SetZero()
 	}
@@ -165,4 +158,15 @@ func (d *Decoder) Decode(b []byte, pointer any) error {
 	}
 	convertExactNumbersToFloat(d.shape, v)
 	return nil
+}
+
+// checkDecoded inspects a record that was decoded without an inspection, if it may have a misspelled field.
+func (d *Decoder) checkDecoded(b []byte, pointer any) error {
+	if !hasZeroRequiredField(d.shape, reflect.ValueOf(pointer)) {
+		return nil
+	}
+	in := inspectorPool.Get().(*recordInspector)
+	defer in.release()
+	_, err := in.inspect(d, b)
+	return err
 }

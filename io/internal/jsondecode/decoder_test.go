@@ -1,20 +1,14 @@
 package jsondecode
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
-
-	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
 type node struct {
@@ -82,26 +76,6 @@ func TestTheFiltersFindKeysThatDifferInCase(t *testing.T) {
 	})
 }
 
-// A short job may end before the periodic report, so an obvious misspelling is reported immediately.
-func TestAMisspelledFieldIsReportedAtTheFirstRecord(t *testing.T) {
-	type row struct {
-		ID     int `json:"id"`
-		UserID int `json:"user_id"`
-	}
-	for record, want := range map[string]int{
-		`{"id":1,"userId":1}`: 1, `{"id":1,"uesr_id":1}`: 1, `{"id":1,"users_id":1}`: 1, `{"schema":{},"payload":{}}`: 2, `{"id":1,"name":1}`: 0, `{}`: 0,
-	} {
-		var log bytes.Buffer
-		m := New(reflect.TypeFor[row](), Options{}).NewFieldMonitor("", false)
-		ctx := ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
-		m.Observe(ctx, []byte(record))
-		m.Observe(ctx, []byte(`{"id":1,"user_id":1}`))
-		if strings.Count(log.String(), "WARN") != want {
-			t.Errorf("%s: %s", record, &log)
-		}
-	}
-}
-
 func TestNumbersInInterfaceValues(t *testing.T) {
 	d := New(reflect.TypeFor[any](), Options{})
 	for number, stays := range map[string]bool{
@@ -130,41 +104,8 @@ func FuzzDecode(f *testing.F) {
 	d := New(reflect.TypeFor[row](), Options{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := d.Decode(b, new(row))
-		if err == nil && !json.Valid(b) || err != nil && json.Unmarshal(b, new(row)) == nil {
+		if err == nil && !json.Valid(b) || err != nil && json.Unmarshal(b, new(row)) == nil && !strings.Contains(err.Error(), "the record ") {
 			t.Errorf("%q: %v", b, err)
 		}
-		if err == nil {
-			d.NewFieldMonitor("", true).Observe(t.Context(), b)
-		}
 	})
-}
-
-func TestAbsentFieldsOfAnUnboundedInput(t *testing.T) {
-	type row struct {
-		Price int `json:"cost"`
-		Late  int `json:"late"`
-	}
-	for name, trigger := range map[string]func(observe, cancel func()){
-		"idle":      func(_, _ func()) { time.Sleep(unboundedReportDelay) },
-		"job ended": func(_, cancel func()) { cancel() },
-		"busy": func(observe, _ func()) {
-			for range 3 * unboundedReportThreshold {
-				observe()
-			}
-		},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var log bytes.Buffer
-			ctx, cancel := context.WithCancel(ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil))))
-			defer cancel()
-			m := New(reflect.TypeFor[row](), Options{}).NewFieldMonitor("", false)
-			m.Observe(ctx, []byte(`{}`))
-			m.Observe(ctx, []byte(`{"price":1,"late":0}`))
-			trigger(func() { m.Observe(ctx, []byte(`{"price":1}`)) }, cancel)
-			synctest.Wait()
-			if got := log.String(); strings.Count(got, "WARN") != 1 || !strings.Contains(got, "field=cost") || !strings.Contains(got, "price, late") {
-				t.Errorf("%s: %s", name, got)
-			}
-		})
-	}
 }

@@ -56,6 +56,7 @@ var scalarDecoders = map[reflect.Kind]valueDecoder{
 }
 
 type structDecoder struct {
+	shape  *Shape
 	fields []flatField
 	// fieldsByNameLength[n] is a bit set of the fields whose name length, modulo 32, is n.
 	fieldsByNameLength [32]uint64
@@ -75,7 +76,7 @@ func structDecoderOf(s *Shape, outer []reflect.Type) valueDecoder {
 	if len(s.Fields) > 64 {
 		return nil
 	}
-	d := &structDecoder{depth: len(outer)}
+	d := &structDecoder{shape: s, depth: len(outer)}
 	for n, f := range s.Fields {
 		var offset uintptr
 		field := reflect.StructField{Type: s.Type}
@@ -109,6 +110,7 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 	if known != nil {
 		expected = *known
 	}
+	var resembled uint64 // the fields of which an unused key may be a misspelling
 	i++
 	for seen, next := uint64(0), 0; ; { // next is 0 only for the first member
 		if next < len(expected) {
@@ -126,13 +128,18 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 		}
 		start := i
 		if i = SkipSpace(b, i); hasByteAt(b, i, '}') {
-			if len(learned) > 0 {
+			// A recordInspector decides whether the object has its fields under other keys.
+			if resembled&^seen != 0 || seen == 0 && next > 0 && d.depth == 1 {
+				return -1
+			}
+			// An expected key is not parsed, so it must not resemble a field.
+			if len(learned) > 0 && resembled == 0 {
 				d.expectedMembers.Store(new(learned))
 			}
 			return i + 1
 		}
 		var n int
-		if i, n = d.decodeKey(b, i, next == 0); i < 0 || i == len(b) {
+		if i, n = d.decodeKey(b, i, next == 0, &resembled); i < 0 || i == len(b) {
 			return -1
 		}
 		var field *flatField
@@ -161,8 +168,8 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 
 // decodeKey decodes the text before a member's value: a comma (except for the first member), the key and a colon. It
 // returns the offset of the value, or -1 if the text is not in that form. It also returns the index of the field that
-// matches the key, or -1.
-func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int) {
+// matches the key, or -1. In the latter case, it adds the fields with a similar name to the bit set resembled.
+func (d *structDecoder) decodeKey(b []byte, i int, first bool, resembled *uint64) (value, field int) {
 	if !first {
 		if !hasByteAt(b, i, ',') {
 			return -1, -1
@@ -174,7 +181,12 @@ func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int
 	if !hasByteAt(b, i, '"') || !hasByteAt(b, end, '"') || !hasByteAt(b, colon, ':') {
 		return -1, -1
 	}
-	return SkipSpace(b, colon+1), d.find(b[i+1 : end])
+	key := b[i+1 : end]
+	field = d.find(key)
+	if field < 0 {
+		d.shape.resembling(key, func(n int) { *resembled |= 1 << n })
+	}
+	return SkipSpace(b, colon+1), field
 }
 
 // find returns the field that matches an ASCII key, exactly or else ignoring case, or -1.

@@ -18,7 +18,7 @@ const (
 	interfaceValueBytes   = 16  // a number, string or slice header in an interface
 	mapOverheadBytes      = 288 // a map with its first group of eight slots
 	mapEntryOverheadBytes = 32  // a key, and the unused slots of a larger map
-	timestampErrorBytes   = 256 // the error for an invalid timestamp, which is kept until the end of the record
+	errorBytes            = 256 // the error for an invalid value, which is kept until the end of the record
 )
 
 // A recordInspector makes one pass over a record, guided by the shape of its type, and collects the edits after which
@@ -28,10 +28,11 @@ type recordInspector struct {
 	record []byte
 	edits  []recordEdit
 	// The caseFoldedKeys field holds the keys that match a struct field only when case is ignored. The hasExactKey
-	// field records which struct fields have an exactly matching key. Both are stacks, with one segment for each JSON
+	// field records which struct fields have an exactly matching key. These and unusedKeys are stacks, with one segment for each JSON
 	// object that is being inspected.
 	caseFoldedKeys  []caseFoldedKey
 	hasExactKey     []bool // by field
+	unusedKeys      []unusedKey
 	replacementText []byte // the replacement text of the edits
 	editedRecord    []byte
 
@@ -59,7 +60,7 @@ var inspectorPool = sync.Pool{New: func() any { return new(recordInspector) }}
 func (in *recordInspector) release() {
 	if len(in.record) <= 1<<20 { // larger buffers are not worth retaining
 		clear(in.edits)
-		*in = recordInspector{edits: in.edits[:0], caseFoldedKeys: in.caseFoldedKeys[:0], hasExactKey: in.hasExactKey[:0], replacementText: in.replacementText[:0], editedRecord: in.editedRecord[:0]}
+		*in = recordInspector{edits: in.edits[:0], caseFoldedKeys: in.caseFoldedKeys[:0], hasExactKey: in.hasExactKey[:0], unusedKeys: in.unusedKeys[:0], replacementText: in.replacementText[:0], editedRecord: in.editedRecord[:0]}
 		inspectorPool.Put(in)
 	}
 }
@@ -181,6 +182,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 		return len(in.record)
 	}
 	folded, exact := len(in.caseFoldedKeys), len(in.hasExactKey)
+	unused := len(in.unusedKeys)
 	in.hasExactKey = append(in.hasExactKey, make([]bool, len(s.Fields))...)
 	c := byte(',')
 	for guess := 0; c == ','; {
@@ -193,6 +195,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 			break
 		}
 		if n < 0 {
+			in.unusedKeys = append(in.unusedKeys, unusedKey{from, to})
 			i, _ = in.nextNonSpace(i + 1)
 			i, c = in.nextNonSpace(in.skipValue(i, depth))
 			continue
@@ -223,6 +226,15 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 			in.edits = append(in.edits, recordEdit{from: k.from, to: k.to, replacement: ignoredKey})
 		}
 	}
+
+	if len(in.unusedKeys) > unused {
+		isPresent := in.hasExactKey[exact:]
+		for _, k := range in.caseFoldedKeys[folded:] {
+			isPresent[k.field] = true
+		}
+		in.checkSpelling(s, in.unusedKeys[unused:], isPresent, depth)
+	}
+	in.unusedKeys = in.unusedKeys[:unused]
 	in.caseFoldedKeys, in.hasExactKey = in.caseFoldedKeys[:folded], in.hasExactKey[:exact]
 	if c != '}' {
 		return len(in.record)
@@ -343,9 +355,12 @@ func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to in
 	if err != nil {
 		// model.Timestamp accepts additional spellings, such as the text of its minimum and maximum values.
 		if s.Type == timeType || json.Unmarshal(in.record[from:to], new(model.Timestamp)) != nil {
-			in.estimatedBytes += timestampErrorBytes
-			in.edits = append(in.edits, recordEdit{from: from, to: to, err: &Error{Err: err}})
+			in.reject(from, to, &Error{Err: err})
 		}
+		return
+	}
+	if err := checkUnit(layout, raw, t); err != nil {
+		in.reject(from, to, &Error{Err: err})
 		return
 	}
 	if _, offset := t.Zone(); offset%60 != 0 { // RFC 3339 has no seconds in offsets
@@ -357,6 +372,12 @@ func (in *recordInspector) rewriteTimestamp(s *Shape, layout string, from, to in
 	if !in.inspectAll.Load() {
 		in.inspectAll.Store(true)
 	}
+}
+
+// reject makes the record invalid because of in.record[from:to].
+func (in *recordInspector) reject(from, to int, err *Error) {
+	in.estimatedBytes += errorBytes
+	in.edits = append(in.edits, recordEdit{from: from, to: to, err: err})
 }
 
 // isRFC3339 reports whether a quoted string has the form that time.Time decodes. The library validates the digits.

@@ -45,6 +45,7 @@ type Field struct {
 	Layout   string // the value of the struct tag "layout"
 	*Shape
 	hasNameTag bool
+	foldedName string // see appendFolded
 }
 
 var (
@@ -120,10 +121,11 @@ func (m *shapeBuilder) collectFields(t reflect.Type, path string, index []int, o
 			all = append(all, m.collectFields(inner, path, at, optional || pointer, append(outer, t))...)
 		default:
 			omitted := strings.Contains(options, "omitempty") || strings.Contains(options, "omitzero")
-			field := Field{name, at, optional || pointer || omitted, f.Tag.Get("layout"), m.buildShape(f.Type, path+"."+f.Name), name != ""}
+			field := Field{name, at, optional || pointer || omitted, f.Tag.Get("layout"), m.buildShape(f.Type, path+"."+f.Name), name != "", ""}
 			if name == "" {
 				field.Name = f.Name
 			}
+			field.foldedName = string(appendFolded(nil, []byte(field.Name)))
 			all = append(all, field)
 		}
 	}

@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/sourcecontract/rowcheck"
-	"github.com/millrace/millrace/internal/util/datawarning"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
@@ -84,24 +80,20 @@ func (e *Envelope[T]) decodeJSON(d *jsondecode.Decoder, b []byte) error {
 // that do not refer to a single row, are errors.
 //
 // Debezium sends a placeholder for a large column that an update did not change (TOAST in PostgreSQL, LOB in Oracle).
-// If the event's Before row does not supply the value, the placeholder stays in the row, which raises a data warning.
-// Replace it yourself or use [DebeziumTable]: a downstream UpsertTable, MergeTable, Table or ExpiringTable fails the job
-// instead of storing the placeholder. So does [kafkaio.Write] with Upserts. Other sinks write the placeholder.
+// If the event's Before row does not supply the value, the job fails, even with dead letters; use [DebeziumPartialRow]
+// for such tables. REPLICA IDENTITY FULL in PostgreSQL prevents placeholders only in later updates.
 //
-// The Kafka sink detects placeholders only if T is the element or value type of a collection upstream. REPLICA IDENTITY
-// FULL in PostgreSQL prevents placeholders only in later updates.
+// The job also fails if the keys of a topic have different schemas; see [KeyOptions.AllowMixedSchemas].
 func DebeziumRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
-	rowcheck.Register(reflect.TypeFor[kafkaio.Record](), reflect.TypeFor[T](), placeholderCheckFor)
 	return debeziumRow(f, false)
 }
 
-// DebeziumPartialRow is like [DebeziumRow], but neither warns about placeholders nor makes tables reject them. Replace
-// them yourself, or with [DebeziumTable]:
+// DebeziumPartialRow is like [DebeziumRow], but returns rows with placeholders. Replace them yourself, or with
+// [DebeziumTable]:
 //
 //	rows := transforms.TryMap(records, payload.DebeziumPartialRow(payload.JSON[payload.Envelope[Article]]()))
 //	articles := payload.DebeziumTable(rows, time.Hour)
 func DebeziumPartialRow[T any](f Format[Envelope[T]]) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
-	rowcheck.Register(reflect.TypeFor[kafkaio.Record](), reflect.TypeFor[T](), nil)
 	return debeziumRow(f, true)
 }
 
@@ -110,28 +102,34 @@ func DebeziumPartialRow[T any](f Format[Envelope[T]]) func(context.Context, kafk
 // to DebeziumTable without losing the table's state.
 //
 // If the table has no row for the key, as without an initial snapshot or after a change of the primary key, the
-// value is unknown. The row then keeps the placeholder, and a warning is logged once.
+// value is unknown. The job then fails, unless the table has the option [AllowPlaceholders].
 func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness time.Duration, opts ...model.Option) model.PCollection[model.KV[string, T]] {
+	// MergeTable applies the check to the merged row.
+	if allowed, _ := model.PartRequests[rowcheck.Skip](opts); len(allowed) == 0 {
+		rowcheck.Register(reflect.TypeFor[model.KV[string, *T]](), reflect.TypeFor[T](), placeholderCheckFor)
+	}
 	columns := placeholderColumnsOf(reflect.TypeFor[T]())
-	ctx := datawarning.WithRegistry(context.Background(), datawarning.Of(rows.Pipeline())) // the function below has no context
-	rowType := reflect.TypeFor[T]().String()
 	return transforms.MergeTable(rows, lateness, func(stored, update *T) {
-		if column := columns.fillFromStoredRow(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
-			if log := warncode.ValueMissing.Report(ctx, rowType); log.Enabled(ctx, slog.LevelWarn) {
-				log.Warn("Debezium omitted an unchanged column from an update, and the table has no earlier row to copy the value from, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
-					"row_type", rowType, "column", column, "placeholder", unavailableValuePlaceholder)
-			}
-		}
-	}, append(slices.Clip(opts), model.Requesting(rowcheck.Skip{}))...)
+		columns.fillFromStoredRow(reflect.ValueOf(update), reflect.ValueOf(stored))
+	}, opts...)
 }
+
+// AllowPlaceholders is an option of [DebeziumTable]. A column whose value is unknown then has Debezium's placeholder,
+// which sinks write like any other value.
+func AllowPlaceholders() model.Option { return model.Requesting(rowcheck.Skip{}) }
 
 func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
 	columns := placeholderColumnsOf(reflect.TypeFor[T]())
-	var keys keySchemaMonitor
+	allowsMixedSchemas := f.keyCanonicalizer.allowsMixedSchemas()
+	var keys keySchemas
 	return func(ctx context.Context, r kafkaio.Record) (model.KV[string, *T], error) {
 		change, err := f.Row(ctx, r)
-		keys.observe(ctx, r.Topic, change.Key)
 		row := model.KV[string, *T]{Key: change.Key}
+		if err == nil && !allowsMixedSchemas {
+			if err := keys.check(r.Topic, change.Key); err != nil {
+				return row, failJob(recordError(&r, "key", err))
+			}
+		}
 		if r.Key == nil && r.Value != nil { // a truncate event has no key; decode its value, so that the error can name the operation
 			if v, unread := f.Value(ctx, r); unread == nil {
 				change.Value = &v
@@ -151,15 +149,15 @@ func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Contex
 		}
 		before := change.Value.Before
 		if column := columns.fillFromBeforeImage(reflect.ValueOf(change.Value.After), reflect.ValueOf(before)); column != "" && !partial {
-			if log := warncode.ValueMissing.Report(ctx, r.Topic); log.Enabled(ctx, slog.LevelWarn) {
-				log.Warn("a row has Debezium's placeholder for an unchanged TOAST or LOB value, which must be replaced before the row is stored; use payload.DebeziumPartialRow, and replace the placeholder with payload.DebeziumTable or your own code",
-					"topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "column", column, "placeholder", unavailableValuePlaceholder)
-			}
+			return row, failJob(recordError(&r, "value", unchangedColumnError(column)))
 		}
 		row.Value = change.Value.After
 		return row, nil
 	}
 }
+
+// failJob marks the error of a valid event that the program cannot apply. A dead letter would leave the table outdated.
+func failJob(err error) error { return transforms.Permanent(transforms.NoDeadLetter(err)) }
 
 // checkDebeziumOp returns an error unless an envelope with this op describes a change to a single row.
 func checkDebeziumOp(op string, missing bool) error {

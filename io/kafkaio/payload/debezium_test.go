@@ -1,7 +1,6 @@
 package payload_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/kafkaio/payload"
-	"github.com/millrace/millrace/model"
 )
 
 const unavailable = "__debezium_unavailable_value"
@@ -46,24 +44,19 @@ func changeOf(op string, before, after map[string]any) kafkaio.Record {
 	return kafkaio.Record{Key: []byte("1"), Value: value}
 }
 
-// A program may replace placeholders itself, so they are not errors.
-func TestAPlaceholderIsReturnedWithAWarning(t *testing.T) {
+func TestOnlyAPartialRowMayHaveAPlaceholder(t *testing.T) {
 	format := payload.JSON[payload.Envelope[article]]()
 	row := payload.DebeziumRow(format)
 	for column, v := range toastable() {
 		stored, update := map[string]any{"title": "a", column: v[0]}, map[string]any{"title": "a", column: v[1]}
 		for _, before := range []map[string]any{nil, {"title": "a", column: nil}, update} {
-			ctx, log := logged(t)
 			change := changeOf("u", before, update)
-			sent, _ := format.Value(ctx, change)
-			warning := payload.DebeziumRow(format)
-			for _, row := range []func(context.Context, kafkaio.Record) (model.KV[string, *article], error){warning, warning, payload.DebeziumPartialRow(format)} {
-				if got, err := row(ctx, change); err != nil || !equal(got.Value, sent.After) {
-					t.Errorf("%s: got %v, %v", column, got.Value, err)
-				}
-			}
-			if strings.Count(log.String(), "unchanged TOAST") != 1 {
-				t.Errorf("%s: want one warning, got: %s", column, log)
+			_, err := row(t.Context(), change)
+			wantError(t, err, "unchanged TOAST", "payload.DebeziumPartialRow")
+
+			sent, _ := format.Value(t.Context(), change)
+			if got, err := payload.DebeziumPartialRow(format)(t.Context(), change); err != nil || !equal(got.Value, sent.After) {
+				t.Errorf("%s: got %v, %v", column, got.Value, err)
 			}
 		}
 		want, _ := row(t.Context(), changeOf("c", nil, stored))
@@ -189,15 +182,19 @@ func TestKeysWhoseSubjectIsForbiddenMustBeDeclaredVerbatim(t *testing.T) {
 	}
 }
 
-func TestAKeySchemaChangeThatCannotBeUndoneIsReported(t *testing.T) {
-	ctx, log := logged(t)
-	row := payload.DebeziumRow(payload.JSON[payload.Envelope[visit]]())
-	for _, name := range []string{"a", "a", "b", "c"} {
-		if _, err := row(ctx, kafkaio.Record{Key: fmt.Appendf(nil, `{"schema":{"name":%q},"payload":{"id":1}}`, name)}); err != nil {
-			t.Fatal(err)
+func TestAKeySchemaChangeThatCannotBeUndoneNeedsAnOption(t *testing.T) {
+	read := func(opts payload.KeyOptions, schemas ...string) (err error) {
+		row := payload.DebeziumRow(payload.JSON[payload.Envelope[visit]]().WithKeys(opts))
+		for _, name := range schemas {
+			_, err = row(t.Context(), kafkaio.Record{Key: fmt.Appendf(nil, `{"schema":{"name":%q},"payload":{"id":1}}`, name)})
 		}
+		return err
 	}
-	if strings.Count(log.String(), "under two keys") != 1 {
-		t.Errorf("the log is: %s", log)
+	wantError(t, read(payload.KeyOptions{}, "a", "b"), "under two keys", "AllowMixedSchemas")
+	if err := read(payload.KeyOptions{}, "a", "a"); err != nil {
+		t.Error(err)
+	}
+	if err := read(payload.KeyOptions{AllowMixedSchemas: true}, "a", "b"); err != nil {
+		t.Error(err)
 	}
 }

@@ -53,7 +53,7 @@ func JSONWith[T any](opts JSONOptions) Format[T] {
 		},
 	}
 	return Format[T]{
-		schemaType: sr.TypeJSON, codecWithoutRegistry: l, keyCanonicalizer: new(keyCanonicalizer), fieldMonitor: d.NewFieldMonitor("", false),
+		schemaType: sr.TypeJSON, codecWithoutRegistry: l, keyCanonicalizer: new(keyCanonicalizer),
 		codecForSchemas: func([]string) (schemaCodec[T], error) { return l, d.Err() },
 	}
 }

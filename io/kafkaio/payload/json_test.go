@@ -46,7 +46,7 @@ func TestJSONKeysNumbersAndTimestamps(t *testing.T) {
 	wantError(t, err, "raise MaxDecodedBytes")
 }
 
-func TestAColumnThatNoRecordHasIsReported(t *testing.T) {
+func TestAMissingColumnIsQuietUnlessItIsMisspelled(t *testing.T) {
 	ctx, log := logged(t)
 	row := payload.DebeziumRow(payload.JSON[payload.Envelope[visit]]())
 	for range 200 {
@@ -54,9 +54,12 @@ func TestAColumnThatNoRecordHasIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := log.String(); strings.Count(got, "WARN") != 1 || !strings.Contains(got, "after.root") || !strings.Contains(got, "name, path") {
-		t.Errorf("the log is: %s", got)
+	if log.Len() > 0 {
+		t.Errorf("the log is: %s", log)
 	}
+
+	_, err := row(ctx, kafkaio.Record{Key: []byte("k"), Value: []byte(`{"payload":{"op":"c","after":{"name":"ann","roto":"/"}}}`)})
+	wantError(t, err, "after.root", `similar key "roto"`)
 }
 
 func TestAnEmptyEncodingIsNotATombstone(t *testing.T) {

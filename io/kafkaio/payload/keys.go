@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/transforms"
 )
@@ -31,9 +29,14 @@ type KeyOptions struct {
 	SchemaID int
 	// Verbatim compares keys as bytes, and needs no access to their subject. A new key schema then duplicates rows.
 	Verbatim bool
+	// AllowMixedSchemas lets [DebeziumRow] and [DebeziumPartialRow] continue if the keys of a topic have schemas that
+	// cannot be converted to one. A row may then be in the table under two keys. Verbatim implies this option.
+	//
+	// The check compares only the keys that one process has read since its start.
+	AllowMixedSchemas bool
 }
 
-// WithKeys returns f with options for the keys of [Format.Row]. They apply only if f is [Format.Registered].
+// WithKeys returns f with options for the keys of [Format.Row]. Subject and SchemaID apply only if f is [Format.Registered].
 func (f Format[T]) WithKeys(opts KeyOptions) Format[T] {
 	keys := &keyCanonicalizer{valueSubject: f.keyCanonicalizer.valueSubject, options: opts}
 	if f.registry != nil {
@@ -240,13 +243,21 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 	return slices.EqualFunc(a.Branches, b.Branches, func(x, y avro.SchemaNode) bool { return sameEncoding(&x, &y) })
 }
 
-// A keySchemaMonitor warns if Debezium's keys still have different schemas after keyCanonicalizer has
-// converted them. A row may then be stored under two keys.
-type keySchemaMonitor struct {
-	firstSchemaByTopic sync.Map // topic -> the schema prefix of its first key
+func (k *keyCanonicalizer) allowsMixedSchemas() bool {
+	return k != nil && (k.options.AllowMixedSchemas || k.options.Verbatim)
 }
 
-func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
+// keySchemas finds keys of Debezium that still have different schemas after keyCanonicalizer has converted them.
+type keySchemas struct {
+	firstByTopic sync.Map // topic -> the schema prefix of its first key
+}
+
+var errMixedKeySchemas = errors.New("the topic's keys have different schemas, so a row could be in the table under two keys; " +
+	"with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; " +
+	"otherwise read a new snapshot from an empty topic, for plain JSON with key.converter.schemas.enable=false; " +
+	"if no row has keys of both schemas, set payload.KeyOptions.AllowMixedSchemas with Format.WithKeys")
+
+func (s *keySchemas) check(topic, key string) error {
 	var schema string
 	switch {
 	case len(key) >= headerBytes && key[0] == 0:
@@ -254,17 +265,14 @@ func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
 	case strings.HasPrefix(key, `{"schema":`):
 		schema, _, _ = strings.Cut(key, `"payload":`)
 	default:
-		return
+		return nil
 	}
-	first, ok := m.firstSchemaByTopic.Load(topic)
+	first, ok := s.firstByTopic.Load(topic)
 	if !ok {
-		first, _ = m.firstSchemaByTopic.LoadOrStore(topic, schema)
+		first, _ = s.firstByTopic.LoadOrStore(topic, schema)
 	}
-	if first.(string) == schema {
-		return
+	if first.(string) != schema {
+		return errMixedKeySchemas
 	}
-	if log := warncode.ChangesAmbiguous.Report(ctx, topic); log.Enabled(ctx, slog.LevelWarn) {
-		log.Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
-			"with plain JSON, set key.converter.schemas.enable=false; if the primary key itself changed, rebuild the table from a new snapshot", "topic", topic)
-	}
+	return nil
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/millrace/millrace/io/internal/jsondecode"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/message/avrocodec"
@@ -31,8 +30,7 @@ type Format[T any] struct {
 	schemaType           sr.SchemaType
 	codecWithoutRegistry schemaCodec[T]
 	codecForSchemas      func(schemas []string) (schemaCodec[T], error)
-	registry             *registry[T]             // nil without a schema registry
-	fieldMonitor         *jsondecode.FieldMonitor // for JSON
+	registry             *registry[T] // nil without a schema registry
 	keyCanonicalizer     *keyCanonicalizer
 }
 
@@ -137,16 +135,11 @@ func Protobuf[M any, P interface {
 // does not respond.
 func (f Format[T]) Decode(b []byte) (T, error) { return f.decode(context.Background(), b) }
 
-func (f Format[T]) decode(ctx context.Context, b []byte) (v T, err error) {
+func (f Format[T]) decode(ctx context.Context, b []byte) (T, error) {
 	if f.registry == nil {
-		v, err = f.codecWithoutRegistry.decode(b)
-	} else if v, err = f.registry.decode(ctx, b); err == nil {
-		b = b[headerBytes:]
+		return f.codecWithoutRegistry.decode(b)
 	}
-	if err == nil {
-		f.fieldMonitor.Observe(ctx, b)
-	}
-	return v, err
+	return f.registry.decode(ctx, b)
 }
 
 // Encode encodes v as the Key or Value of a record. With a registry, the result starts with the schema ID.

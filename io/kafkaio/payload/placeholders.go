@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/md5"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -57,37 +56,22 @@ func placeholderColumnsOf(row reflect.Type) (c placeholderColumns) {
 	return c
 }
 
-// placeholderCheckFor returns a check that rejects rows of type t that contain a placeholder.
-func placeholderCheckFor(t reflect.Type) rowcheck.Func {
-	if t == reflect.TypeFor[rowcheck.Encoded]() {
-		return checkEncodedRow
-	}
-	columns := placeholderColumnsOf(t)
-	return func(row any) error {
-		v, where := reflect.ValueOf(row), "the row"
-		if column := columns.fillFromStoredRow(v, reflect.Value{}); column != "" { // without a stored row, nothing is modified
-			where = "column " + column
-		} else if columns != nil || !isPlaceholder(v) { // a row without columns may be a single value
-			return nil
-		}
-		return fmt.Errorf("%s has Debezium's placeholder %s for an unchanged TOAST or LOB value, which would overwrite the stored value; use payload.DebeziumPartialRow and payload.DebeziumTable instead of DebeziumRow and this table, or replace the placeholder before the table", where, unavailableValuePlaceholder)
-	}
+func unchangedColumnError(column string) error {
+	return fmt.Errorf("column %s has Debezium's placeholder %s for an unchanged TOAST or LOB value; use payload.DebeziumPartialRow instead of DebeziumRow, "+
+		"and replace the placeholder with payload.DebeziumTable or your own code", column, unavailableValuePlaceholder)
 }
 
-// encodedPlaceholders lists the encodings of a whole column that holds the placeholder: JSON strings, and the
-// length-prefixed strings of Avro and Protobuf.
-var encodedPlaceholders = func() (list [][]byte) {
-	for _, text := range placeholderTexts {
-		list = append(list, fmt.Appendf(nil, "%q", text), append(binary.AppendVarint(nil, int64(len(text))), text...), append(binary.AppendUvarint(nil, uint64(len(text))), text...))
+// placeholderCheckFor returns a check that rejects rows of type t that contain a placeholder.
+func placeholderCheckFor(t reflect.Type) rowcheck.Func {
+	columns := placeholderColumnsOf(t)
+	return func(row any) error {
+		column := columns.fillFromStoredRow(reflect.ValueOf(row), reflect.Value{}) // without a stored row, nothing is modified
+		if column == "" {
+			return nil
+		}
+		return failJob(fmt.Errorf("column %s has Debezium's placeholder %s for an unchanged TOAST or LOB value, and the table has no earlier value; "+
+			"set REPLICA IDENTITY FULL on the source table and read a new snapshot, or pass payload.AllowPlaceholders() to payload.DebeziumTable", column, unavailableValuePlaceholder))
 	}
-	return list
-}()
-
-func checkEncodedRow(row any) error {
-	if slices.ContainsFunc(encodedPlaceholders, func(p []byte) bool { return bytes.Contains(*row.(*rowcheck.Encoded), p) }) {
-		return fmt.Errorf("the record has Debezium's placeholder %s for an unchanged TOAST or LOB value, which would overwrite the key's previous value; use payload.DebeziumPartialRow instead of DebeziumRow, and payload.DebeziumTable unless the topic's readers replace the placeholder", unavailableValuePlaceholder)
-	}
-	return nil
 }
 
 // fillFromStoredRow replaces the placeholders in row with the columns of stored, which may be a nil pointer.

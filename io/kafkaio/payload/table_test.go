@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/io/kafkaio"
@@ -85,110 +84,29 @@ func TestUnchangedColumnsKeepTheValuesOfARestoredTable(t *testing.T) {
 	}
 }
 
-func TestTablesRejectUnreplacedPlaceholders(t *testing.T) {
-	type row = model.KV[string, *article]
-	type rows = model.PCollection[row]
-	upsert := func(c rows) { transforms.UpsertTable(c, time.Hour) }
-	decode := payload.DebeziumRow(payload.JSON[payload.Envelope[article]]())
-	run := func(column string, table func(rows)) error {
+func TestAPlaceholderIsNoDeadLetter(t *testing.T) {
+	var p model.Pipeline
+	var bad transforms.DeadLetters[kafkaio.Record]
+	records := transforms.Create(&p, changeOf("u", nil, map[string]any{"body": unavailable}))
+	transforms.TryMap(records, payload.DebeziumRow(payload.JSON[payload.Envelope[article]]()), bad.To())
+	transforms.ForEach(bad.Collection(), func(transforms.DeadLetter[kafkaio.Record]) {})
+	_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
+	wantError(t, err, "column Body", "payload.DebeziumPartialRow")
+}
+
+func TestAnUnknownColumnNeedsAnOption(t *testing.T) {
+	run := func(column string, opts ...model.Option) error {
 		var p model.Pipeline
-		records := transforms.Create(&p, changeOf("u", nil, map[string]any{column: toastable()[column][1]}), changeOf("d", nil, nil))
-		table(transforms.TryMap(records, func(ctx context.Context, r kafkaio.Record) (row, error) { return decode(ctx, r) }))
-		ctx, _ := logged(t)
-		_, err := direct.Runner{Parallelism: 1}.Run(ctx, &p)
+		records := transforms.Create(&p, changeOf("u", nil, map[string]any{column: toastable()[column][1]}))
+		rows := transforms.TryMap(records, payload.DebeziumPartialRow(payload.JSON[payload.Envelope[article]]()))
+		payload.DebeziumTable(rows, time.Hour, opts...)
+		_, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
 		return err
 	}
 	for column := range toastable() {
-		wantError(t, run(column, upsert), "unchanged TOAST", "payload.DebeziumTable")
-	}
-	updates := func(c rows) rows { return transforms.Filter(c, func(r row) bool { return r.Value != nil }) }
-	for name, c := range map[string]struct {
-		table func(rows)
-		want  string
-	}{
-		"Table":         {func(c rows) { transforms.Table(c) }, "column Body"},
-		"ExpiringTable": {func(c rows) { transforms.ExpiringTable(c, time.Hour) }, "column Body"},
-		"MergeTable":    {func(c rows) { transforms.MergeTable(c, time.Hour, func(_, _ *article) {}) }, "column Body"},
-		"converted": {func(c rows) {
-			transforms.UpsertTable(transforms.Map(updates(c), func(r row) model.KV[int, *string] { return model.KV[int, *string]{Value: &r.Value.Body} }), time.Hour)
-		}, "the row has Debezium's placeholder"},
-		"replaced before the table": {func(c rows) {
-			upsert(transforms.Map(updates(c), func(r row) row { return row{Key: r.Key, Value: &article{Body: "fetched"}} }))
-		}, ""},
-		"replaced by MergeTable": {func(c rows) { transforms.MergeTable(c, time.Hour, func(_, a *article) { a.Body = "fetched" }) }, ""},
-		"DebeziumTable":          {func(c rows) { payload.DebeziumTable(c, time.Hour) }, ""},
-		"another source": {func(c rows) {
-			upsert(transforms.Create(c.Pipeline(), row{Value: &article{Body: unavailable}}))
-		}, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if err := run("body", c.table); c.want != "" {
-				wantError(t, err, c.want)
-			} else if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-}
-
-func TestTablesCheckRowsThatAreConvertedWhileDecoding(t *testing.T) {
-	type row = model.KV[string, *string]
-	decode := payload.DebeziumRow(payload.JSON[payload.Envelope[article]]())
-	for _, replace := range []bool{false, true} {
-		var p model.Pipeline
-		records := transforms.Create(&p, changeOf("u", nil, map[string]any{"body": unavailable}))
-		transforms.UpsertTable(transforms.TryMap(records, func(ctx context.Context, r kafkaio.Record) (row, error) {
-			decoded, err := decode(ctx, r)
-			if err != nil || replace {
-				return row{Key: decoded.Key, Value: new("fetched")}, err
-			}
-			return row{Key: decoded.Key, Value: &decoded.Value.Body}, nil
-		}), time.Hour)
-		ctx, _ := logged(t)
-		if _, err := (direct.Runner{Parallelism: 1}).Run(ctx, &p); !replace {
-			wantError(t, err, "Debezium's placeholder")
-		} else if err != nil {
-			t.Error(err)
+		wantError(t, run(column), "no earlier value", "payload.AllowPlaceholders()")
+		if err := run(column, payload.AllowPlaceholders()); err != nil {
+			t.Errorf("%s: %v", column, err)
 		}
-	}
-}
-
-func TestATopicOfUpsertsRejectsPlaceholders(t *testing.T) {
-	cluster, err := kfake.NewCluster(kfake.SeedTopics(1, "out"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cluster.Close()
-	type post struct{ Body string }
-	format := payload.JSON[payload.Envelope[post]]()
-	type other struct{ Body string }
-	run := func(upserts bool, encode func(model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record], body string) error {
-		var p model.Pipeline
-		records := transforms.Create(&p, changeOf("u", nil, map[string]any{"Body": body}))
-		kafkaio.Write(encode(records), kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: cluster.ListenAddrs()}, Topic: "out", Upserts: upserts})
-		ctx, _ := logged(t)
-		_, err := direct.Runner{Parallelism: 1}.Run(ctx, &p)
-		return err
-	}
-	strict := reencoding(payload.DebeziumRow(format))
-	wantError(t, run(true, strict, unavailable), "Debezium's placeholder", "DebeziumPartialRow")
-	for name, err := range map[string]error{
-		"appends":     run(false, strict, unavailable),
-		"a mention":   run(true, strict, `about "`+unavailable+`"`),
-		"partial":     run(true, reencoding(payload.DebeziumPartialRow(payload.JSON[payload.Envelope[other]]())), unavailable),
-		"not decoded": run(true, func(c model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record] { return c }, unavailable),
-	} {
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func reencoding[T any](decode func(context.Context, kafkaio.Record) (model.KV[string, *T], error)) func(model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record] {
-	return func(c model.PCollection[kafkaio.Record]) model.PCollection[kafkaio.Record] {
-		return transforms.TryMap(transforms.TryMap(c, decode), func(_ context.Context, row model.KV[string, *T]) (kafkaio.Record, error) {
-			value, err := json.Marshal(row.Value)
-			return kafkaio.Record{Key: []byte(row.Key), Value: value}, err
-		})
 	}
 }

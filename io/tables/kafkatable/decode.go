@@ -30,13 +30,13 @@ type decoder struct {
 	keepsHolders bool
 	// isLenient is the option lenient_columns, by column.
 	isLenient []bool
-	warnings  *service.Warnings
+	assumes   assumptions
 
 	hasLoggedTruncate atomic.Bool
 }
 
 func newDecoder(t *script.Table, e encoding) *decoder {
-	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium, warnings: e.warnings}
+	d := &decoder{Decoder: service.NewDecoder(t), table: t, debezium: e.debezium, assumes: assumptionsOf(t, e.debezium)}
 	d.keyColumns = slices.DeleteFunc(slices.Clone(t.Key), t.IsMetadata)
 	d.isLenient = service.LenientColumns(t)
 	d.hasUniqueRecordKeys = t.Bool("unique_record_keys")

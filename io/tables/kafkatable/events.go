@@ -61,7 +61,9 @@ var eventKinds = map[string]keyholders.Kind{
 // describe completes the element of a valid event. The members are those of its new or deleted row.
 func (d *decoder) describe(ctx context.Context, r *record, v *envelope, keyObject string, members []string, e *service.Element) (err error) {
 	e.Event = d.eventOf(r, v, keyObject)
-	d.checkAssumptions(ctx, r, v, &e.Event)
+	if err := d.checkAssumptions(ctx, r, v, &e.Event); err != nil {
+		return err
+	}
 	if e.Deleted {
 		return nil
 	}

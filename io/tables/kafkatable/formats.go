@@ -33,11 +33,9 @@ type encoding struct {
 	debezium bool
 	// keys and values are nil for JSON without a registry.
 	keys, values *schemas.Registry
-	warnings     *service.Warnings
 }
 
 func (c connector) encodingOf(t *script.Table) (e encoding) {
-	e.warnings = &service.Warnings{Table: t.Name}
 	format := t.Choice("format", "json", "avro", "protobuf", "debezium", "debezium-avro")
 	e.debezium = format == "debezium" || format == "debezium-avro"
 	switch format {

@@ -71,11 +71,12 @@ func Connector() streamsql.Option { return ConnectorWith() }
 func ConnectorWith(formats ...Format) streamsql.Option {
 	c := connector{formats}
 	options := service.Options("brokers", "topic", "format", "start", "to_end", "group_id", "keep_deletions", "at_least_once",
-		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url", "ownership", "lenient_columns")
+		"tls_ca", "tls_cert", "sasl_file", "time_unit", "decimal_handling", "unique_record_keys", "registry_url", "ownership", "lenient_columns",
+		"allow_expired_timestamps")
 	return func(s *script.Session) {
 		s.Connectors["kafka"] = &script.Connector{
 			Name: "kafka", Read: c.read, Write: c.write, StoresByKey: true,
-			Options: slices.Concat(options, registryOptions), Secrets: registrySecrets, Metadata: metadataKinds,
+			Options: slices.Concat(options, registryOptions, assumptionOptions), Secrets: registrySecrets, Metadata: metadataKinds,
 		}
 	}
 }
@@ -133,7 +134,7 @@ func (c connector) read(p *model.Pipeline, t *script.Table, name string, _ []boo
 	rows := service.Read(p, t, records, format, t.SourceName(name))
 	var input plan.Input
 	if d.keepsHolders {
-		input = service.SharedKeyInput(t, rows, name)
+		input = service.SharedKeyInput(t, rows, name, d.assumes.completeEvents)
 	} else {
 		input = service.Input(t, rows, t.Key != nil)
 	}

@@ -39,6 +39,7 @@ func write(t *script.Table, out script.Output, e encoding) error {
 	opts := kafkaio.WriteOptions{Cluster: clusterOf(t), Topic: topic, Upserts: t.Key != nil, AtLeastOnce: t.Bool("at_least_once")}
 	if hasMetadata(t, "timestamp") {
 		opts.Timestamp = timestampOf
+		opts.AllowExpiredTimestamps = t.Bool("allow_expired_timestamps")
 	}
 	kafkaio.Write(records, opts, model.Name(out.Name))
 	scripted.DescribeOutput(records.Pipeline(), scripted.Output{

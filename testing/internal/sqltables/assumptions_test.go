@@ -8,38 +8,44 @@ import (
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
-func TestDoubtfulDebeziumEventsAreLogged(t *testing.T) {
+func TestAnAmbiguousDebeziumEventStopsTheJobUntilAnOptionSettlesIt(t *testing.T) {
 	t.Parallel()
-	event := func(op string, transaction int, rows string) string {
-		return fmt.Sprintf(`{"id":1}|{"op":%q,%s%s}`, op, inTransaction(transaction), rows)
+	event := func(op, rows string) string {
+		return fmt.Sprintf(`{"seat":"a"}|{"op":%q,"source":{"connector":"mysql","gtid":"g"},%s}`, op, rows)
 	}
-	insert := func(transaction int, v string) string { return event("c", transaction, `"after":{"id":1,"v":`+v+`}`) }
-	remove := func(transaction int, v string) string { return event("d", transaction, `"before":{"id":1,"v":`+v+`}`) }
-	type input struct {
-		column, options string
-		records         []string
-	}
-	shared := []string{insert(1, "1"), insert(2, "2"), remove(2, "1")}
-	for warning, c := range map[string]struct{ doubtful, right input }{
-		"the other rows of that TRUNCATE": {input{"int", "", []string{insert(1, "1"), insert(2, "2"), remove(3, "2")}}, input{"int", "", shared}},
-		"REPLICA IDENTITY FULL":           {input{"int", "", []string{insert(1, "1"), insert(2, "2"), remove(2, "null")}}, input{"int", "", shared}},
-		"unique_record_keys = false": {
-			input{"int", ", unique_record_keys = true", shared},
-			input{"int", ", unique_record_keys = true", []string{insert(1, "1"), remove(1, "1")}},
-		},
-		"neither a record key nor its former row": {
-			input{"int", "", []string{`{"op":"u","after":{"id":1,"v":1}}`}},
-			input{"int", "", []string{event("u", 1, `"after":{"id":1,"v":1}`)}},
-		},
+	onMySQL := []string{event("c", `"after":{"seat":"a","id":1}`), event("c", `"after":{"seat":"a","id":2}`), event("d", `"before":{"seat":"a","id":1}`)}
+	const complete = "assume_complete_events = true"
+	for name, test := range map[string]struct {
+		records             []string
+		cause, remedy, want string
+	}{
+		"another row":   {seatEvents("", "3:>a", "2:a>"), "table t: seat = a", complete, "a3"},
+		"an older row":  {seatEvents("", "1:>a", "2:>a", "2:a>", "3:x>y"), "left its key to an older one", complete, "a1 y3"},
+		"no former row": {[]string{`{"op":"u","after":{"seat":"a","id":1}}`}, "neither a record key nor its former row", "assume_stable_keys = true", "a1"},
+		"shared, MySQL": {onMySQL, "seem to share a record key", "unique_record_keys = false", "a2"},
+		"unique, MySQL": {onMySQL, "seem to share a record key", "unique_record_keys = true", "-"},
 	} {
-		read := func(in input) string {
+		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
-			c.produce(in.records...)
-			return sqljob.Run(t, c.table("t", "id int PRIMARY KEY, v "+in.column, ", format = 'debezium', to_end = true"+in.options)+"SELECT * FROM t")
-		}
-		sqljob.Contains(t, read(c.doubtful), warning)
-		sqljob.Lacks(t, read(c.right), "WARN")
+			c.produce(test.records...)
+			sqljob.Start(t, c.seats(skipsToEnd)+allSeats).Fails(test.cause, test.remedy)
+			sqljob.Equal(t, sqljob.Run(t, c.seats(skipsToEnd+", "+test.remedy)+allSeats), "seats\n"+test.want+"\n")
+		})
 	}
+}
+
+func TestAStoredJobResumesWithAnAssumption(t *testing.T) {
+	t.Parallel()
+	c, dir := newCluster(t), t.TempDir()
+	c.produce(seatEvents("", "1:>a")...)
+	job := sqljob.Serve(t, c.seats("")+seatsView, dir)
+	awaitSeats(job, "a1")
+	job.Stop()
+
+	c.produce(seatEvents("", "2:>a", "2:a>", "3:>c")...)
+	sqljob.Serve(t, c.seats("")+seatsView, dir).Fails("assume_complete_events = true")
+	const all = ", assume_complete_events = true, assume_ordered_timestamps = true, assume_stable_keys = true"
+	awaitSeats(sqljob.Serve(t, c.seats(all)+seatsView, dir), "a1 c3")
 }
 
 func TestADoubtfulDebeziumValueStopsTheJobUntilAnOptionSettlesIt(t *testing.T) {

@@ -236,10 +236,3 @@ func TestNullIsNotWrittenAsZero(t *testing.T) {
 	sqljob.Run(t, table(", lenient_columns = 'n'")+"INSERT INTO o VALUES (NULL)")
 	sqljob.Equal(t, sqljob.Run(t, table("")+"SELECT n FROM o"), "n\n0\n")
 }
-
-func TestAmbiguousKeylessEventsAreLogged(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t)
-	c.produce(seatEvents("", "1:>a", "2:>a", "2:a>", "3:x>y")...)
-	sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "an older row returns", "without a stored holder", "a1 y3")
-}

@@ -36,8 +36,12 @@ func TestMetadataInThePrimaryKey(t *testing.T) {
 func TestMetadataIsWritten(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	sqljob.Run(t, c.table("o", "o bigint METADATA FROM 'offset' VIRTUAL NOT NULL, k text METADATA FROM 'key', n int, headers jsonb METADATA, at timestamptz METADATA FROM 'timestamp'", "")+
-		`INSERT INTO o VALUES ('k', 1, '{"a": "x", "b": 2}', '2026-01-01 00:00:00.001')`)
+	script := func(options string) string {
+		return c.table("o", "o bigint METADATA FROM 'offset' VIRTUAL NOT NULL, k text METADATA FROM 'key', n int, headers jsonb METADATA, at timestamptz METADATA FROM 'timestamp'", options) +
+			`INSERT INTO o VALUES ('k', 1, '{"a": "x", "b": 2}', '2026-01-01 00:00:00.001')`
+	}
+	sqljob.Start(t, script("")).Fails("older than the retention of topic out", "allow_expired_timestamps = true")
+	sqljob.Run(t, script(", allow_expired_timestamps = true"))
 	r := c.firstOutput()
 	sqljob.Equal(t, fmt.Sprintf("%s %s %s %v", r.Key, r.Value, r.Headers, r.Timestamp.UTC()), `k {"n":1} [{a x} {b 2}] 2026-01-01 00:00:00.001 +0000 UTC`)
 }

@@ -72,7 +72,7 @@ var primaryKeyHistories = []string{
 	// Large values.
 	"1:>a+x 1:a+x>b+toast 1:b+x>", "1:>a+x 2:?>b+toast 3:0>", "1:>a+x 2:a+toast>z+toast",
 	// A column is added, dropped or converted.
-	"1:>a 1:a+x>", "1:>a+x 1:a>", "1:>a+x 1:a+y>", "1:>a 2:a+x>b+x 3:b>",
+	"1:>a 1:a+x>", "1:>a+x 1:a>", "1:>a 2:a+x>b+x 3:b>",
 	// Repeated events, also with other columns than before.
 	"1:>a 1:>a 1:a>", "1:>a 1:a>b 1:>a 1:a>b 1:b>", "1:>a 2:a> 1:>a 2:a>", "1:>a 2:a> 3:>z 2:a> tombstone 3:>z",
 	"1:>a 1:a>b 1:>a+x 1:a+x>b+x 2:b+x> tombstone", "1:>a+x 1:a+x>b+x 1:>a 1:a>b 2:b>c 3:c>",
@@ -85,7 +85,8 @@ var primaryKeyHistories = []string{
 func TestTheLastEventOfAPrimaryKeyWins(t *testing.T) {
 	t.Parallel()
 	for connector, histories := range map[string][]string{
-		"postgresql": primaryKeyHistories,
+		// On MySQL, a conversion within one second cannot be told from a shared key.
+		"postgresql": append(slices.Clip(primaryKeyHistories), "1:>a+x 1:a+y>"),
 		// On PostgreSQL, these may be the events of a deferred key.
 		"mysql": append(slices.Clip(primaryKeyHistories), "1:>a 2:>b 2:b> tombstone", "1:>a 2:>a 2:a>"),
 	} {
@@ -115,20 +116,21 @@ func TestRowsOfMySQLMayShareRecordKeysOnRequest(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.produce(primaryKeyEvents("mysql", 1, "1:>a 2:>b 2:b> tombstone")...)
-	table := c.table("t", "id int PRIMARY KEY, v text", ", format = 'debezium', to_end = true, unique_record_keys = false")
+	table := c.table("t", "id int PRIMARY KEY, v text", ", format = 'debezium', to_end = true, unique_record_keys = false, assume_complete_events = true")
 	sqljob.Contains(t, sqljob.Run(t, table+"SELECT * FROM t"), "id,v\n1,a\n")
 }
 
-func TestARowThatRemainsUnderItsRecordKeyIsLogged(t *testing.T) {
+func TestARowThatRemainsUnderItsRecordKeyNeedsAnOption(t *testing.T) {
 	t.Parallel()
 	for _, history := range []string{"1:>a 2:>b 2:b> tombstone", "1:>a 2:>a 2:a>"} {
 		c := newCluster(t)
 		c.produce(primaryKeyEvents("postgresql", 1, history)...)
-		run := func(options string) string {
-			return sqljob.Run(t, c.table("t", "id int PRIMARY KEY, v text", ", format = 'debezium', to_end = true"+options)+"SELECT count(*) FROM t")
+		script := func(options string) string {
+			return c.table("t", "id int PRIMARY KEY, v text", ", format = 'debezium', to_end = true"+options) + "SELECT count(*) FROM t"
 		}
-		sqljob.Contains(t, run(""), "an older row remains", "unique_record_keys = true", "count\n1\n")
-		sqljob.Equal(t, run(", unique_record_keys = true"), "count\n0\n")
+		sqljob.Start(t, script("")).Fails("leaves an older row", "unique_record_keys = true", "assume_complete_events = true")
+		sqljob.Equal(t, sqljob.Run(t, script(", assume_complete_events = true")), "count\n1\n")
+		sqljob.Equal(t, sqljob.Run(t, script(", unique_record_keys = true")), "count\n0\n")
 	}
 }
 

@@ -59,8 +59,9 @@ func (c *cluster) seats(options string) string {
 }
 
 const (
-	allSeats  = "SELECT coalesce(string_agg(seat || id, ' ' ORDER BY seat), '-') AS seats FROM t"
-	seatsView = "CREATE MATERIALIZED VIEW v AS SELECT id / 100 AS k, string_agg(seat || id, '_' ORDER BY seat) AS seats FROM t GROUP BY 1"
+	completeEvents = ", assume_complete_events = true"
+	allSeats       = "SELECT coalesce(string_agg(seat || id, ' ' ORDER BY seat), '-') AS seats FROM t"
+	seatsView      = "CREATE MATERIALIZED VIEW v AS SELECT id / 100 AS k, string_agg(seat || id, '_' ORDER BY seat) AS seats FROM t GROUP BY 1"
 )
 
 func awaitSeats(job *sqljob.Job, want string) {
@@ -88,9 +89,13 @@ func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
 				c := newCluster(t)
 				c.produce(seatEvents(sources[0], "1:>a", "2:>b")...)
 				c.produce(seatEvents(sources[1], strings.Fields(changes)...)...)
-				sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\n"+want+"\n")
+				options := ", to_end = true"
+				if sources[0] == "" { // without transaction IDs, a TRUNCATE could explain the events
+					options += completeEvents
+				}
+				sqljob.Contains(t, sqljob.Run(t, c.seats(options)+allSeats), "seats\n"+want+"\n")
 
-				timed := c.table("t", "seat text PRIMARY KEY, id int, at timestamp, WATERMARK FOR at AS at", ", format = 'debezium', to_end = true")
+				timed := c.table("t", "seat text PRIMARY KEY, id int, at timestamp, WATERMARK FOR at AS at", ", format = 'debezium'"+options)
 				sqljob.Contains(t, sqljob.Run(t, timed+allSeats), "seats\n"+want+"\n")
 			}
 		})
@@ -142,7 +147,7 @@ func TestRowsShareTheRecordsKey(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.produce(keyedBySeat("", "1:>a", "2:>b", "3:>c", "1:a>", "1:>b", "2:b>", "2:>a", "4:>c", "4:c>")...)
-	sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\na2 b1 c3\n")
+	sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true"+completeEvents)+allSeats), "seats\na2 b1 c3\n")
 }
 
 func TestEqualRowsShiftTheirKeys(t *testing.T) {
@@ -152,19 +157,19 @@ func TestEqualRowsShiftTheirKeys(t *testing.T) {
 	sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "seats\nb1 c1\n")
 }
 
-func TestUndecidableEventsAreLoggedAndASnapshotCorrectsThem(t *testing.T) {
+func TestASnapshotCorrectsUndecidableEvents(t *testing.T) {
 	t.Parallel()
 	const snapshot = `{"op":"r","after":{"id":1,"seat":"a"}}`
-	for warning, records := range map[string][]string{
+	for name, records := range map[string][]string{
 		"a row is discarded": slices.Concat(
 			keyedBySeat(`"source":{"ts_ms":1},`, "1:>a"), keyedBySeat(`"source":{"ts_ms":2},`, "2:>a"), keyedBySeat(`"source":{"ts_ms":3},`, "2:a>")),
 		"a row is replaced or deleted": keyedBySeat(inTransaction(1), "1:>a", "2:a>"),
 		"a row is kept":                seatEvents("", "3:>a", "2:a>"),
 	} {
-		t.Run(warning, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			c.produce(append(records, snapshot)...)
-			sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), warning, "table t: seat = a", "take a new snapshot", "seats\na1\n")
+			sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true"+completeEvents)+allSeats), "seats\na1\n")
 		})
 	}
 }
@@ -193,7 +198,7 @@ func TestATemporalJoinFindsTheRemainingRow(t *testing.T) {
 		c.produceInPartition("out", 0, fmt.Sprintf(`{"seat": "a", "at": "2026-01-01 00:00:0%d"}`, second))
 	}
 	const watermark = ", at timestamp, WATERMARK FOR at AS at - INTERVAL '1' MINUTE"
-	script := c.table("t", "seat text PRIMARY KEY, id int"+watermark, ", format = 'debezium', to_end = true") + c.table("e", "seat text"+watermark, ", to_end = true") +
+	script := c.table("t", "seat text PRIMARY KEY, id int"+watermark, ", format = 'debezium', to_end = true"+completeEvents) + c.table("e", "seat text"+watermark, ", to_end = true") +
 		"SELECT string_agg(t.id::text, ' ' ORDER BY e.at) AS ids FROM e JOIN t FOR SYSTEM_TIME AS OF e.at ON t.seat = e.seat"
 	sqljob.Equal(t, rowsOf(t, script), "ids\n1 3 1\n")
 }
@@ -227,7 +232,8 @@ func TestTheEventsOfARowAreInSeveralPartitions(t *testing.T) {
 		for i, event := range seatEvents("", "1:>a", "1:a>b", "2:>c", "2:c>", "1:b>d") {
 			c.produceInPartition("in", (first+i)%2, event)
 		}
-		sqljob.Contains(t, sqljob.Run(t, c.seats(", to_end = true")+allSeats), "in several partitions", "seats\nd1\n")
+		sqljob.Start(t, c.seats(", to_end = true")+allSeats).Fails("in several partitions", "assume_ordered_timestamps = true")
+		sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true, assume_ordered_timestamps = true")+allSeats), "seats\nd1\n")
 	}
 }
 
@@ -266,12 +272,12 @@ func TestStoredDebeziumTablesOpen(t *testing.T) {
 
 			// The broker has another port than when the checkpoint was written.
 			c.produce(seatEvents("", strings.Fields(test.changes)...)...)
-			job := sqljob.Serve(t, c.seats("")+seatsView, dir, "-allow-changed-io")
+			job := sqljob.Serve(t, c.seats(completeEvents)+seatsView, dir, "-allow-changed-io")
 			awaitSeats(job, test.want)
 			job.Stop()
 
 			c.produce(seatEvents("", strings.Fields(test.later)...)...)
-			awaitSeats(sqljob.Serve(t, c.seats("")+seatsView, dir), test.wantLater)
+			awaitSeats(sqljob.Serve(t, c.seats(completeEvents)+seatsView, dir), test.wantLater)
 		})
 	}
 }
@@ -295,15 +301,15 @@ func TestTopicsWithSeparateKeysHaveSeparateMoves(t *testing.T) {
 func TestAKafkaJobKeepsTheHoldersOfAKey(t *testing.T) {
 	t.Parallel()
 	a := application{cluster: newCluster(t)}
-	run := func(want string) {
-		script := a.seats("") + a.table("o", totalColumns, "") + "INSERT INTO o SELECT 'all', sum(id) FROM t"
+	run := func(options, want string) {
+		script := a.seats(options) + a.table("o", totalColumns, "") + "INSERT INTO o SELECT 'all', sum(id) FROM t"
 		job := sqljob.Start(t, script, "-runner", "kafka", "-brokers", a.brokers, "-app", "shops", "-key-groups", "2")
 		job.Await("shop,total\nall,"+want+"\n", a.totals)
 		job.Stop()
 	}
 	a.produce(seatEvents("", "1:>a", "2:>b", "4:>d", "1:a>b")...)
-	run("5")
+	run("", "5")
 	a.deleteRecordsBefore(4)
 	a.produce(seatEvents("", "1:b>c", "3:>e")...)
-	run("10")
+	run(completeEvents, "10")
 }

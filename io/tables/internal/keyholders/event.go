@@ -55,6 +55,11 @@ type Event struct {
 	Sent model.Timestamp
 }
 
+// String names the kind of the event. The digests mean nothing to the reader of an error.
+func (e Event) String() string {
+	return [...]string{"insert", "update", "update of the key", "snapshot", "deletion", "tombstone", "skipped update"}[e.Kind]
+}
+
 // Digest adds a text to a hash, which starts at 0. It is a stored format: FNV-1a with a terminator.
 func Digest(hash uint64, text string) uint64 {
 	const offset = 14695981039346656037

@@ -21,11 +21,7 @@ type release struct {
 func (s *keyState) release(e *Event, at model.Timestamp) release {
 	i := s.find(e)
 	if i < 0 {
-		before := len(s.Holders)
 		r := s.releaseUnmatched(e)
-		if r.doubt == noDoubt && len(s.Holders) < before-1 {
-			r.doubt = assumedAllRows
-		}
 		if !e.IsPartial && (!e.HasKey || r.removed == noVersion) {
 			s.Early = append(s.Early, earlyDeparture{e.Before, e.Partition, e.Sent, at})
 		}
@@ -39,6 +35,8 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 	}
 
 	isLatest := i == len(s.Holders)-1
+	hasRemovedOthers := false
+	hasLeftTwin := false
 	departure := ^e.ID // an update is an arrival too
 	switch {
 	case slices.Contains(own.Events, departure):
@@ -46,25 +44,23 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 		return r
 	case own.leavesTwin(e):
 		own.Twins--
+		hasLeftTwin = true
 		if e.HasPosition {
 			own.Events = append(own.Events, departure)
 		}
 	default:
 		// The key was unique at each commit, so the rows that had it before a committed holder have left without an event.
-		isCommitted := own.wasCommittedBefore(e)
 		before := len(s.Holders)
+		isCommitted := own.wasCommittedBefore(e)
 		r.removed = s.remove(func(j int, h *holder) bool {
 			return j == i || j < i && isCommitted && h.Partition == e.Partition
 		})
-		if e.IsStatement && len(s.Holders) < before-1 {
-			r.doubt = assumedTruncated
-		} else if len(s.Holders) < before-1 {
-			r.doubt = foundTruncated
-		}
+		hasRemovedOthers = len(s.Holders) < before-1
 	}
 
-	// A TRUNCATE before this transaction would have the same events.
-	if e.Kind == Delete && e.HasKey && e.RecordKey == 0 && isLatest && len(s.Holders) > 0 && r.doubt == noDoubt {
+	// A TRUNCATE before this transaction would have the same events. A holder does not have the transactions of its twins.
+	hasOlderHolder := hasLeftTwin || slices.ContainsFunc(s.Holders, func(h holder) bool { return e.Transaction == 0 || h.Transaction != e.Transaction })
+	if e.Kind == Delete && e.HasKey && e.RecordKey == 0 && isLatest && hasOlderHolder && !hasRemovedOthers {
 		r.doubt = assumedShared
 	}
 	if !e.HasKey && e.Transaction == 0 && (e.Kind == Delete || e.Kind == Move) && isLatest && r.removed != noVersion && len(s.Holders) > 0 {
@@ -121,7 +117,6 @@ func (s *keyState) releaseUnmatched(e *Event) (r release) {
 			return true
 		case e.HasKey:
 			// Debezium fills a partial row with the defaults of its columns, so any row may be partial.
-			r.doubt = assumedSameRow
 			return true
 		case h.Partition == e.Partition && e.Transaction == 0:
 			r.doubt = assumedOtherRow

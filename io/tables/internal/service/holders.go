@@ -14,8 +14,8 @@ import (
 )
 
 // SharedKeyInput is [Input] for elements with an Event, whose rows may share a primary key for a time. The name is that
-// which the source was given.
-func SharedKeyInput(t *script.Table, c model.PCollection[Element], name string) plan.Input {
+// which the source was given. See [keyholders.Resolve] for hasCompleteEvents.
+func SharedKeyInput(t *script.Table, c model.PCollection[Element], name string, hasCompleteEvents bool) plan.Input {
 	valid, rejected := splitRejected(t, c)
 	changes := transforms.Map(valid, func(e Element) model.KV[value.Row, keyholders.Change] {
 		return model.KVOf(normalizedKey(t, e.Row), keyholders.Change{Row: e.Row, Deleted: e.Deleted, Event: e.Event})
@@ -23,7 +23,7 @@ func SharedKeyInput(t *script.Table, c model.PCollection[Element], name string) 
 
 	// The holders have rows, so their name changes with the columns, like that of the source.
 	locate := func(key value.Row) string { return locateKey(t, key) }
-	upserts := keyholders.Resolve(changes, locate, t.SourceName(name+"/key holders"))
+	upserts := keyholders.Resolve(changes, hasCompleteEvents, locate, t.SourceName(name+"/key holders"))
 
 	input := plan.InputOf(upserts, columnsAt(t, unsafe.Offsetof(keyholders.Upsert{}.Row)))
 	input.Rejected = rejected

@@ -1,11 +1,10 @@
 package service
 
 import (
-	"strings"
-
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
+	"github.com/millrace/millrace/io/internal/jsondecode"
 )
 
 // JSON has no schema, so a key that a message lacks is an optional field. This file finds the exception: a column whose
@@ -28,7 +27,7 @@ func (d *Decoder) checkSpelling(column int, isPresent bool, object string) error
 
 	name := d.table.Columns[column].Name
 	for _, key := range d.undeclaredKeys(object) {
-		if isTypo(columnname.Fold(name), columnname.Fold(key)) {
+		if jsondecode.IsTypo(columnname.Fold(name), columnname.Fold(key)) {
 			return Mismatch(name, "the message lacks the column, which would be NULL, but has the key "+syntax.Quote(key), "correct the name")
 		}
 	}
@@ -43,28 +42,4 @@ func (d *Decoder) undeclaredKeys(object string) (keys []string) {
 		}
 	}
 	return keys
-}
-
-// isTypo reports whether two names differ by one added letter, or by two exchanged ones. A replaced letter, a digit or a
-// short name more often means another field, as in user_id and user_ip.
-func isTypo(a, b string) bool {
-	const minLength = 4
-	if len(a) > len(b) {
-		a, b = b, a
-	}
-	if len(a) < minLength {
-		return false
-	}
-
-	for a != "" && a[0] == b[0] {
-		a = a[1:]
-		b = b[1:]
-	}
-	if b == "" || strings.ContainsAny(b[:1], "0123456789") {
-		return false
-	}
-	if len(a) < len(b) {
-		return a == b[1:]
-	}
-	return len(a) >= 2 && a[0] == b[1] && a[1] == b[0] && a[2:] == b[2:]
 }

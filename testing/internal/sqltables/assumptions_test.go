@@ -34,6 +34,20 @@ func TestAnAmbiguousDebeziumEventStopsTheJobUntilAnOptionSettlesIt(t *testing.T)
 	}
 }
 
+func TestSignsOfATruncateRaiseAWarning(t *testing.T) {
+	t.Parallel()
+	event := func(op string, transaction int, row string) string {
+		return fmt.Sprintf(`{"id":1}|{"op":%q,%s%s}`, op, inTransaction(transaction), row)
+	}
+	c := newCluster(t)
+	c.produce(event("c", 1, `"after":{"id":1,"v":1}`), event("c", 2, `"after":{"id":1,"v":2}`), event("d", 3, `"before":{"id":1,"v":2}`))
+	read := func(options string) string {
+		return sqljob.Run(t, c.table("t", "id int PRIMARY KEY, v int", ", format = 'debezium', to_end = true"+options)+"SELECT * FROM t")
+	}
+	sqljob.Contains(t, read(""), "the other rows of that TRUNCATE", "changes-ambiguous")
+	sqljob.Lacks(t, read(completeEvents), "WARN")
+}
+
 func TestAStoredJobResumesWithAnAssumption(t *testing.T) {
 	t.Parallel()
 	c, dir := newCluster(t), t.TempDir()

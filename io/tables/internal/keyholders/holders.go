@@ -71,14 +71,19 @@ type outcome struct {
 	doubt doubt
 }
 
-// A doubt is the choice to keep a row, although a change without an event would explain the same events and remove it.
+// A doubt is a choice between two histories that have the same events.
 type doubt uint8
 
 const (
 	noDoubt doubt = iota
+	assumedTruncated
+	assumedSameRow
 	assumedOtherRow
 	assumedShared
 	assumedPresent
+	assumedUnheld
+	assumedAllRows
+	foundTruncated
 	doubts
 )
 
@@ -150,8 +155,12 @@ func (s *keyState) arrive(c *Change, at model.Timestamp) outcome {
 	r := release{removed: noVersion}
 	switch e.Kind {
 	case Insert:
+		before := len(s.Holders)
 		if e.HasKey {
 			s.forgetTruncated(e)
+		}
+		if len(s.Holders) < before {
+			r.doubt = foundTruncated
 		}
 	case Update:
 		r = s.release(e, at)
@@ -257,7 +266,7 @@ func (s *keyState) depart(c *Change, at model.Timestamp) outcome {
 		// The table gives its row this timestamp, whether or not the deletion applies.
 		at = s.atLeastFloor(at)
 		s.Floor = new(at)
-		return outcome{Upsert: Upsert{Row: c.Row, Deleted: true, IsConditional: true}, at: at}
+		return outcome{Upsert: Upsert{Row: c.Row, Deleted: true, IsConditional: true}, at: at, doubt: assumedUnheld}
 	case remaining != noVersion && remaining == shown && (r.isKnown || e.Kind == Tombstone):
 		return outcome{doubt: r.doubt}
 	}

@@ -21,7 +21,11 @@ type release struct {
 func (s *keyState) release(e *Event, at model.Timestamp) release {
 	i := s.find(e)
 	if i < 0 {
+		before := len(s.Holders)
 		r := s.releaseUnmatched(e)
+		if r.doubt == noDoubt && len(s.Holders) < before-1 {
+			r.doubt = assumedAllRows
+		}
 		if !e.IsPartial && (!e.HasKey || r.removed == noVersion) {
 			s.Early = append(s.Early, earlyDeparture{e.Before, e.Partition, e.Sent, at})
 		}
@@ -35,7 +39,6 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 	}
 
 	isLatest := i == len(s.Holders)-1
-	hasRemovedOthers := false
 	hasLeftTwin := false
 	departure := ^e.ID // an update is an arrival too
 	switch {
@@ -50,17 +53,21 @@ func (s *keyState) release(e *Event, at model.Timestamp) release {
 		}
 	default:
 		// The key was unique at each commit, so the rows that had it before a committed holder have left without an event.
-		before := len(s.Holders)
 		isCommitted := own.wasCommittedBefore(e)
+		before := len(s.Holders)
 		r.removed = s.remove(func(j int, h *holder) bool {
 			return j == i || j < i && isCommitted && h.Partition == e.Partition
 		})
-		hasRemovedOthers = len(s.Holders) < before-1
+		if e.IsStatement && len(s.Holders) < before-1 {
+			r.doubt = assumedTruncated
+		} else if len(s.Holders) < before-1 {
+			r.doubt = foundTruncated
+		}
 	}
 
 	// A TRUNCATE before this transaction would have the same events. A holder does not have the transactions of its twins.
 	hasOlderHolder := hasLeftTwin || slices.ContainsFunc(s.Holders, func(h holder) bool { return e.Transaction == 0 || h.Transaction != e.Transaction })
-	if e.Kind == Delete && e.HasKey && e.RecordKey == 0 && isLatest && hasOlderHolder && !hasRemovedOthers {
+	if e.Kind == Delete && e.HasKey && e.RecordKey == 0 && isLatest && hasOlderHolder && r.doubt == noDoubt {
 		r.doubt = assumedShared
 	}
 	if !e.HasKey && e.Transaction == 0 && (e.Kind == Delete || e.Kind == Move) && isLatest && r.removed != noVersion && len(s.Holders) > 0 {
@@ -117,6 +124,7 @@ func (s *keyState) releaseUnmatched(e *Event) (r release) {
 			return true
 		case e.HasKey:
 			// Debezium fills a partial row with the defaults of its columns, so any row may be partial.
+			r.doubt = assumedSameRow
 			return true
 		case h.Partition == e.Partition && e.Transaction == 0:
 			r.doubt = assumedOtherRow

@@ -2,7 +2,6 @@ package keyholders
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/sql/value"
@@ -36,12 +35,14 @@ func (r *resolver) Cells() []state.Cell { return []state.Cell{r.state, r.expiry}
 // StateIsOptional implements describe.OptionalState, because the events of a row without a holder still reach the table.
 func (r *resolver) StateIsOptional() {}
 
-func (r *resolver) Process(_ context.Context, e *transforms.Keyed[value.Row, Change], out transforms.Output[Upsert]) error {
+func (r *resolver) Process(ctx context.Context, e *transforms.Keyed[value.Row, Change], out transforms.Output[Upsert]) error {
 	s := r.state.Get(e)
 	early := len(s.Early)
 	result := s.apply(&e.Value, e.Timestamp)
 	if result.doubt != noDoubt && !r.hasCompleteEvents {
-		return transforms.Permanent(fmt.Errorf("%s: %s", r.locate(e.Key), doubtMessages[result.doubt]))
+		if err := r.report(ctx, result.doubt, e.Key); err != nil {
+			return err
+		}
 	}
 
 	r.store(e, s)
@@ -81,14 +82,4 @@ func (r *resolver) scheduleExpiry(scope state.Scope, s keyState) {
 	} else {
 		r.expiry.Clear(scope)
 	}
-}
-
-// doubtMessages has the cause and the remedy of each doubt.
-var doubtMessages = [doubts]string{
-	assumedOtherRow: "the event describes another row than the one that has its key, which is wrong to keep if it has changed without an event; " +
-		"after ALTER TABLE has changed values, read a new snapshot from an empty topic; if every change has an event, set assume_complete_events = true",
-	assumedPresent: "a row has left its key to an older one, which is wrong to keep if a TRUNCATE has removed it; " +
-		"after a TRUNCATE, read a new snapshot from an empty topic; if every change has an event, set assume_complete_events = true",
-	assumedShared: "a deletion leaves an older row with its record key, which is wrong to keep if a TRUNCATE has removed it; " +
-		"if rows never share a record key, set unique_record_keys = true; otherwise, if every change has an event, set assume_complete_events = true",
 }

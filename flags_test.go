@@ -26,12 +26,11 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// flagsOfMain returns the flag names that -h lists, except for flags that a program may override.
+// flagsOfMain returns the flag names that -h lists.
 func flagsOfMain(t *testing.T) (names []string) {
 	t.Helper()
-	_, yielding := Program{}.cliProgram(nil).DefineFlags()
 	for line := range strings.Lines(main_(t, sums, nil, "-h").stderr) {
-		if name, ok := strings.CutPrefix(line, "  -"); ok && yielding.Lookup(strings.Fields(name)[0]) == nil {
+		if name, ok := strings.CutPrefix(line, "  -"); ok {
 			names = append(names, strings.Fields(name)[0])
 		}
 	}
@@ -72,7 +71,7 @@ func TestShadowedFlagIsAvailableWithPrefix(t *testing.T) {
 // A flag defined in the Build function is defined after parsing, so it cannot be set. A conflict with one of Main's
 // flags is also detected only at that point.
 func TestFlagDefinedInBuildIsRejected(t *testing.T) {
-	for _, name := range []string{"state-dir", "checkpoint-every", "explain"} {
+	for _, name := range []string{"state-dir", "checkpoint-every", "explain", "status"} {
 		var stderr bytes.Buffer
 		fs := flag.NewFlagSet("prog", flag.ContinueOnError)
 		fs.SetOutput(&bytes.Buffer{})
@@ -281,15 +280,12 @@ func flagsInHelpOutput(t *testing.T, args ...string) (described, named []string)
 
 func TestHelpDescribesTheFlagsOfTheSelectedRunner(t *testing.T) {
 	shown, named := flagsInHelpOutput(t, "-h")
-	fixed, yielding := Program{}.cliProgram(nil).DefineFlags()
-	for _, fs := range []*flag.FlagSet{fixed, yielding} {
-		fs.VisitAll(func(f *flag.Flag) {
-			if slices.Contains(shown, f.Name) == slices.Contains(named, f.Name) {
-				t.Errorf("-h must either describe or name -%s", f.Name)
-			}
-		})
-	}
-	if !slices.Contains(shown, "quarantine-after") || slices.Contains(shown, "brokers") || slices.Contains(shown, "checkpoint-ship") {
+	Program{}.cliProgram(nil).DefineFlags().VisitAll(func(f *flag.Flag) {
+		if slices.Contains(shown, f.Name) == slices.Contains(named, f.Name) {
+			t.Errorf("-h must either describe or name -%s", f.Name)
+		}
+	})
+	if !slices.Contains(shown, "quarantine-after") || slices.Contains(shown, "brokers") {
 		t.Errorf("-h describes %v", shown)
 	}
 	if shown, _ := flagsInHelpOutput(t, "-h", "-runner", "kafka"); !slices.Contains(shown, "brokers") || slices.Contains(shown, "endpoint") {

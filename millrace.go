@@ -84,15 +84,6 @@ type Options struct {
 	AllowPartial        string // comma-separated consumers of tables to exempt from rebuilds
 	EmitPartial         bool   // emit the incomplete first windows of a new aggregation
 	WithholdPartial     bool
-
-	// Deprecated: Use CheckpointStorage.
-	CheckpointShip string
-	// Deprecated: Use CommitAfterUpload.
-	CommitShipped bool
-	// Deprecated: Use QuarantineAfter.
-	SetAside int
-	// Deprecated: Use QuarantineDir.
-	SetAsideDir string
 }
 
 // A ConstructionError is returned for an invalid pipeline, which is not started.
@@ -126,14 +117,8 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 
 // AddFlags defines the flags that set o, with the current values of o as defaults. Like package flag, it panics if fs
 // already has a flag with one of these names. Adding a flag could therefore break callers, so the set of flags is
-// frozen. Only [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout and quarantine. AddFlags defines
-// the flags for checkpoint storage under their deprecated names.
-func (o *Options) AddFlags(fs *flag.FlagSet) {
-	yielding := flag.NewFlagSet("", flag.ContinueOnError)
-	o.commonOptions().AddFixedFlags(fs)
-	o.commonOptions().AddOverridableFlags(yielding)
-	o.backend().AddFlags(fs, yielding)
-}
+// frozen. Only [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout and quarantine.
+func (o *Options) AddFlags(fs *flag.FlagSet) { o.commonOptions().AddBasicFlags(fs, o.backend()) }
 
 // AddKafkaConnectionFlags defines -brokers and the TLS and SASL flags of a Kafka worker, for tools that manage
 // applications. After fs is parsed, the returned function returns a runner with those settings.
@@ -145,21 +130,15 @@ func (o *Options) backend() drivers.Backend {
 	return drivers.NewBackend(drivers.Options{Options: o.commonOptions(), Name: &o.Runner, Engine: &o.Engine, Kafka: &o.Kafka, Work: &o.Work})
 }
 
-// commonOptions returns the options that packages millrace and local share. If an option has both a current and a
-// deprecated field, commonOptions moves the value to the deprecated field and binds the flag there, because existing
-// programs read that field after flag parsing (see [Options.AddFlags]).
+// commonOptions returns the options that packages millrace and local share.
 func (o *Options) commonOptions() cli.Options {
-	o.CheckpointShip, o.CheckpointStorage = cmp.Or(o.CheckpointStorage, o.CheckpointShip), ""
-	o.CommitShipped, o.CommitAfterUpload = o.CommitAfterUpload || o.CommitShipped, false
-	o.SetAside, o.QuarantineAfter = cmp.Or(o.QuarantineAfter, o.SetAside), 0
-	o.SetAsideDir, o.QuarantineDir = cmp.Or(o.QuarantineDir, o.SetAsideDir), ""
 	return cli.Options{
 		Parallelism: &o.Parallelism, SourceBatch: &o.SourceBatch, Progress: &o.Progress, ProgressEvery: &o.ProgressEvery,
 		Logger: &o.Logger, Stop: &o.Stop, StopTimeout: &o.StopTimeout, Status: &o.Status, StatusAccess: &o.StatusAccess,
 		StateDir: &o.StateDir, StateMemory: &o.StateMemory, Restore: &o.Restore, Restart: &o.Restart,
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
-		CheckpointStorage: &o.CheckpointShip, CommitAfterUpload: &o.CommitShipped, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.SetAside, QuarantineDir: &o.SetAsideDir,
+		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild,
 		EmitPartial: &o.EmitPartial, WithholdPartial: &o.WithholdPartial,

@@ -120,11 +120,8 @@ func TestAProgramKeepsItsFlagsWhoseNamesMainGotLater(t *testing.T) {
 		fs := flag.NewFlagSet("prog", flag.ContinueOnError)
 		fs.SetOutput(&out)
 		fs.StringVar(&status, "status", "", "the status of the orders")
-		build := func(p *model.Pipeline) error {
-			fs.StringVar(&strict, "strict", "very", "defined too late to be set")
-			return sums(p)
-		}
-		code = Program{Build: build, Flags: fs}.run(args, func() (<-chan os.Signal, func()) { return nil, func() {} }, &out, &out)
+		fs.StringVar(&strict, "strict", "very", "how strict the check is")
+		code = Program{Build: sums, Flags: fs}.run(args, func() (<-chan os.Signal, func()) { return nil, func() {} }, &out, &out)
 		return status, strict, out.String(), code
 	}
 	if status, strict, log, code := run("-status", "paid"); status != "paid" || strict != "very" || code != ExitOK || strings.Contains(log, "served") {
@@ -133,7 +130,7 @@ func TestAProgramKeepsItsFlagsWhoseNamesMainGotLater(t *testing.T) {
 	if status, _, log, code := run("-status", "paid", "-millrace-status", "127.0.0.1:0"); status != "paid" || code != ExitOK || !strings.Contains(log, "served") {
 		t.Errorf("%q, exit code %d:\n%s", status, code, log)
 	}
-	if _, _, log, code := run("command", "-quarantine-after", "x"); code != ExitOK || !strings.Contains(log, "-quarantine-after comes after") {
+	if _, _, log, code := run("command", "-quarantine-after", "x"); code != ExitUsage || !strings.Contains(log, "-quarantine-after comes after") {
 		t.Errorf("exit code %d:\n%s", code, log)
 	}
 	if _, _, usage, _ := run("-h"); !strings.Contains(usage, "-millrace-status address") || !strings.Contains(usage, "-stop-timeout duration") {

@@ -155,12 +155,8 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 // of [github.com/millrace/millrace.Options.AddFlags], a frozen subset of the flags of [Program]. Like package flag,
 // AddFlags panics if fs already has a flag with one of these names.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
-	common, yielding := o.commonOptions(), flag.NewFlagSet("", flag.ContinueOnError)
-	common.AddFixedFlags(fs)
-	common.AddOverridableFlags(yielding)
-	common.AddFlags(fs, yielding)
-	cli.DefineFlagAlias(fs, yielding, "checkpoint-ship")
-	cli.DefineFlagAlias(fs, yielding, "commit-shipped")
+	common := o.commonOptions()
+	common.AddBasicFlags(fs, common)
 }
 
 // Exit codes of Main, as in package millrace.

@@ -30,7 +30,7 @@ func TestEveryTransformHasAnExample(t *testing.T) {
 			}
 			if name, ok := strings.CutPrefix(fn.Name.Name, "Example"); ok {
 				examples[name] = true
-			} else if fn.Name.IsExported() && !strings.HasSuffix(f.Name(), "_test.go") && !strings.Contains(fn.Doc.Text(), "\nDeprecated: ") {
+			} else if fn.Name.IsExported() && !strings.HasSuffix(f.Name(), "_test.go") {
 				exported[fn.Name.Name] = true
 			}
 		}

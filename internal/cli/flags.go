@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"flag"
@@ -16,17 +15,30 @@ import (
 
 // If the program and Millrace both define a flag with the same name, the program's flag keeps the name, and Millrace's
 // flag is renamed with ConflictingFlagPrefix.
-//
-// Millrace has two kinds of flags. Fixed flags are added to the program's flag set after parsing, because programs look
-// them up there. Overridable flags (called "yielding" in the code) are not added, so a program may define flags with
-// the same names in its Build function. Every new flag must be overridable.
 
 // ConflictingFlagPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
 const ConflictingFlagPrefix = "millrace-"
 
-// AddFixedFlags defines the flags whose names a program must not reuse in its Build function. The flags set the fields
-// of o, and their defaults are the current values of those fields.
-func (o Options) AddFixedFlags(fs *flag.FlagSet) {
+// basicFlags names the flags of [Options.AddBasicFlags]. It must not grow, because a program that has such a flag would panic.
+var basicFlags = strings.Fields(`runner parallelism source-batch restart restore
+	state-dir state-memory checkpoint-every checkpoint-pause checkpoint-timeout checkpoint-failures checkpoint-retain
+	checkpoint-storage commit-after-upload allow-dropped-state allow-changed-io allow-repeated-output
+	endpoint flink listen workers worker-binary work engine-option token-file key-groups tls-ca tls-cert`)
+
+// AddBasicFlags defines the flags for a program that parses its own command line.
+func (o Options) AddBasicFlags(fs *flag.FlagSet, backend Backend) {
+	all := flag.NewFlagSet("", flag.ContinueOnError)
+	o.addOptionFlags(all)
+	backend.AddFlags(all)
+	all.VisitAll(func(f *flag.Flag) {
+		if slices.Contains(basicFlags, f.Name) {
+			fs.Var(f.Value, f.Name, f.Usage)
+		}
+	})
+}
+
+// addOptionFlags defines the flags that set the fields of o. Their defaults are the current values of those fields.
+func (o Options) addOptionFlags(fs *flag.FlagSet) {
 	CountFlag(fs, o.Parallelism, "parallelism", "`number` of tasks per stage (default one per core; on a portable runner, its own default)", 1)
 	batch := "a few thousand"
 	if *o.SourceBatch > 0 {
@@ -49,11 +61,6 @@ func (o Options) AddFixedFlags(fs *flag.FlagSet) {
 		*o.Restart, err = restart.Parse(s)
 		return err
 	})
-}
-
-// AddOverridableFlags defines the flags whose names a program may reuse for its own flags. The flags set the fields of
-// o.
-func (o Options) AddOverridableFlags(fs *flag.FlagSet) {
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
 	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", setEither(o.CommitAfterUpload, o.CommitBeforeUpload))
@@ -114,21 +121,13 @@ func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path
 	})
 }
 
-// DefineFlagAlias defines a deprecated flag in fs as an alias of the flag that replaced it. The old argument is the
-// deprecated name. The replacement is looked up in the second flag set.
-func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
-	f := from.Lookup(DeprecatedFlagAliases[old])
-	fs.Var(f.Value, old, f.Usage)
-}
-
-// parseFlags parses args into fs, which holds the program's own flags. The first result holds the names of the Millrace
-// flags that were set, with deprecated names replaced by current ones. The second result reports whether a flag in fs
-// is an overridable Millrace flag, that is, one whose name programs may reuse.
+// parseFlags parses args into fs, which holds the program's own flags. It returns the names of the Millrace flags that were
+// set.
 //
 // Before parsing, parseFlags adds to fs only the Millrace flags that appear in args. The usage message of fs therefore
-// lists just the program's flags, and printUsage lists Millrace's flags by topic. Overridable flags that do not appear
-// in args are never added, because the program's Build function may define flags with the same names.
-func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, backend Backend) (setFlags map[string]bool, yields func(name string) bool, err error) {
+// lists just the program's flags, and printUsage lists Millrace's flags by topic. The others are added afterwards, so that
+// the program can look them up.
+func parseFlags(fs, library *flag.FlagSet, args []string, backend Backend) (setFlags map[string]bool, err error) {
 	inArgs := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return flagName(arg) == name })
 	}
@@ -143,8 +142,7 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, backend Backen
 			defined[f.Name] = original.Name
 		}
 	}
-	fixed.VisitAll(add)
-	yielding.VisitAll(add)
+	library.VisitAll(add)
 	usage := fs.Usage
 	if usage == nil {
 		usage = fs.PrintDefaults
@@ -154,9 +152,9 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, backend Backen
 		printUsage(fs, libraryFlags, sectionsOf(backend), runnerFromArgs(args, backend.Role().Runner))
 	}
 	if err := fs.Parse(args); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	fixed.VisitAll(func(f *flag.Flag) {
+	library.VisitAll(func(f *flag.Flag) {
 		if fs.Lookup(f.Name) == nil {
 			fs.Var(f.Value, f.Name, f.Usage)
 		}
@@ -164,10 +162,10 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, backend Backen
 	setFlags = map[string]bool{}
 	fs.Visit(func(f *flag.Flag) {
 		if originalName, ok := defined[f.Name]; ok {
-			setFlags[cmp.Or(DeprecatedFlagAliases[originalName], originalName)] = true
+			setFlags[originalName] = true
 		}
 	})
-	return setFlags, func(name string) bool { return yielding.Lookup(defined[name]) != nil }, nil
+	return setFlags, nil
 }
 
 // checkReservedFlag rejects a program that defines -plan-diff. The command millrace plan diff passes that flag, and such
@@ -180,9 +178,9 @@ func checkReservedFlag(fs *flag.FlagSet) error {
 }
 
 // checkMisplacedFlags returns an error if a flag follows a positional argument, because package flag stops parsing
-// there. For example, in "-verbose true -state-dir s", -state-dir would be ignored. Only flags for which counts(name)
-// is true are checked. Arguments after "--" are not treated as flags.
-func checkMisplacedFlags(fs *flag.FlagSet, args []string, counts func(name string) bool) error {
+// there. For example, in "-verbose true -state-dir s", -state-dir would be ignored. Arguments after "--" are not
+// treated as flags.
+func checkMisplacedFlags(fs *flag.FlagSet, args []string) error {
 	const end = "--"
 	if n := len(args) - fs.NArg(); n > 0 && args[n-1] == end {
 		return nil
@@ -191,7 +189,7 @@ func checkMisplacedFlags(fs *flag.FlagSet, args []string, counts func(name strin
 		if arg == end {
 			return nil
 		}
-		if name := flagName(arg); fs.Lookup(name) != nil && counts(name) {
+		if fs.Lookup(flagName(arg)) != nil {
 			return fmt.Errorf("the flag %s comes after %q and has no effect; put all flags first. Write a boolean flag as -name=false, quote a pattern such as '*.txt', and put -- before positional arguments", arg, fs.Arg(0))
 		}
 	}

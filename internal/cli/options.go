@@ -23,11 +23,10 @@ import (
 
 // A Backend runs pipelines according to the options that a [Program] has parsed.
 type Backend interface {
-	// AddFlags defines the backend's own flags. Flags whose names a program must not reuse go in the first flag set, and
-	// flags that a program may override go in the second.
-	AddFlags(fixed, yielding *flag.FlagSet)
+	// AddFlags defines the backend's own flags.
+	AddFlags(fs *flag.FlagSet)
 	// Configure is called after flag parsing. The map holds the names of the Millrace flags that were set on the command
-	// line, with deprecated names replaced by current ones.
+	// line.
 	Configure(given map[string]bool, args []string) error
 	// Role returns the selected runner, and the part that this process plays.
 	Role() Role
@@ -177,8 +176,8 @@ func (o Options) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff
 func (Options) Role() Role { return Role{Runner: Direct} }
 
 // AddFlags implements [Backend]. It defines a -runner flag that accepts only "direct".
-func (Options) AddFlags(fixed, _ *flag.FlagSet) {
-	fixed.Func("runner", "the runner; this program supports only direct", func(s string) error {
+func (Options) AddFlags(fs *flag.FlagSet) {
+	fs.Func("runner", "the runner; this program supports only direct", func(s string) error {
 		if s != Direct {
 			return errors.New("this program links only the direct runner; to use another, call millrace.Main instead of local.Main")
 		}

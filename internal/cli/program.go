@@ -48,24 +48,22 @@ type Program struct {
 	prepareUpgrade, completeUpgrade            string
 }
 
-// DefineFlags returns all of Millrace's flags, in two flag sets. A program's Build function must not reuse the flag
-// names in the first set, but may reuse the names in the second.
-func (p *Program) DefineFlags() (fixed, yielding *flag.FlagSet) {
-	fixed, yielding = flag.NewFlagSet("", flag.ContinueOnError), flag.NewFlagSet("", flag.ContinueOnError)
-	p.Options.AddFixedFlags(fixed)
-	p.Options.AddOverridableFlags(yielding)
-	p.Options.addStatusAccessFlags(yielding, p.Launched)
-	p.Backend.AddFlags(fixed, yielding)
-	p.addUpgradeFlags(yielding)
-	fixed.BoolVar(&p.explain, "explain", false, "print the execution plan and the guarantee of each sink, and exit")
-	fixed.BoolVar(&p.planDiff, "plan-diff", false, "print which stored state the pipeline would keep, migrate, rebuild or drop, and exit")
-	yielding.BoolVar(&p.strictPlanDiff, "strict", false, "with -plan-diff: also exit with 1 if stored values would be lost, or fields would start at zero")
-	yielding.StringVar(&p.rehearse, protocol.Flag, "", protocol.FlagUsage)
-	fixed.DurationVar(&p.progressInterval, "progress", cmp.Or(*p.Options.ProgressEvery, 10*time.Second), "`interval` of progress lines in the log; 0 disables them")
-	fixed.TextVar(&p.logLevel, "log-level", slog.LevelInfo, "minimum `level` to log: debug, info, warn or error")
-	fixed.BoolVar(&p.logJSON, "log-json", false, "log as JSON, including the error of a failed job")
-	fixed.StringVar(&p.metricsAddr, "metrics", "", "serve Prometheus metrics under /metrics at this `address`, such as localhost:9464 (default none)")
-	return fixed, yielding
+// DefineFlags returns all of Millrace's flags.
+func (p *Program) DefineFlags() *flag.FlagSet {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	p.Options.addOptionFlags(fs)
+	p.Options.addStatusAccessFlags(fs, p.Launched)
+	p.Backend.AddFlags(fs)
+	p.addUpgradeFlags(fs)
+	fs.BoolVar(&p.explain, "explain", false, "print the execution plan and the guarantee of each sink, and exit")
+	fs.BoolVar(&p.planDiff, "plan-diff", false, "print which stored state the pipeline would keep, migrate, rebuild or drop, and exit")
+	fs.BoolVar(&p.strictPlanDiff, "strict", false, "with -plan-diff: also exit with 1 if stored values would be lost, or fields would start at zero")
+	fs.StringVar(&p.rehearse, protocol.Flag, "", protocol.FlagUsage)
+	fs.DurationVar(&p.progressInterval, "progress", cmp.Or(*p.Options.ProgressEvery, 10*time.Second), "`interval` of progress lines in the log; 0 disables them")
+	fs.TextVar(&p.logLevel, "log-level", slog.LevelInfo, "minimum `level` to log: debug, info, warn or error")
+	fs.BoolVar(&p.logJSON, "log-json", false, "log as JSON, including the error of a failed job")
+	fs.StringVar(&p.metricsAddr, "metrics", "", "serve Prometheus metrics under /metrics at this `address`, such as localhost:9464 (default none)")
+	return fs
 }
 
 // Run runs the program and returns its exit code.
@@ -75,13 +73,13 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		return ExitUsage
 	}
 	fs := cmp.Or(p.Flags, flag.CommandLine)
-	fixed, yielding := p.DefineFlags()
+	library := p.DefineFlags()
 	if err := checkReservedFlag(fs); err != nil {
 		fmt.Fprintln(stderr, err)
 		return ExitUsage
 	}
 	ownFlags := flagNames(fs)
-	setFlags, yields, err := parseFlags(fs, fixed, yielding, args, p.Backend)
+	setFlags, err := parseFlags(fs, library, args, p.Backend)
 	if errors.Is(err, flag.ErrHelp) { // with ExitOnError, the flag package would already have exited
 		return ExitOK
 	} else if err != nil {
@@ -106,20 +104,17 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 			return fail(ExitUsage, err)
 		}
 	}
-	err = cmp.Or(checkMisplacedFlags(fs, args, func(name string) bool { return !yields(name) }), p.Backend.Configure(setFlags, args))
+	err = cmp.Or(checkMisplacedFlags(fs, args), p.Backend.Configure(setFlags, args))
 	if err == nil && p.strictPlanDiff && !p.planDiff {
 		err = errors.New("-strict requires -plan-diff; it does not prevent a job from starting when state fields would be lost")
 	}
 	if err != nil {
 		return fail(ExitUsage, err)
 	}
-	if err := checkMisplacedFlags(fs, args, yields); err != nil { // only warn, because the program may read the misplaced flag itself
-		logger.Warn(err.Error())
-	}
 	ctx := program.WithArguments(context.Background(), ownArguments(fs, ownFlags, args))
 	*p.Options.Logger = logger
 	var pipeline model.Pipeline
-	if code, err := p.buildOnStoredJob(ctx, &pipeline, fixed); errors.Is(err, ErrNothingToRun) {
+	if code, err := p.buildOnStoredJob(ctx, &pipeline, library); errors.Is(err, ErrNothingToRun) {
 		return ExitOK
 	} else if err != nil {
 		return fail(code, err)
@@ -156,9 +151,9 @@ func (p *Program) logger(w io.Writer, level slog.Level) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
-// buildPipeline calls the program's Build function. Package flag panics if Build redefines one of Millrace's reserved
-// flags, which are passed in the flag set argument. buildPipeline converts that panic to an error.
-func (p *Program) buildPipeline(pipeline *model.Pipeline, fixed *flag.FlagSet) (err error) {
+// buildPipeline calls the program's Build function. Package flag panics if Build redefines one of Millrace's
+// flags, which are in library. buildPipeline converts that panic to an error.
+func (p *Program) buildPipeline(pipeline *model.Pipeline, library *flag.FlagSet) (err error) {
 	defer func() {
 		v := recover()
 		if v == nil {
@@ -166,7 +161,7 @@ func (p *Program) buildPipeline(pipeline *model.Pipeline, fixed *flag.FlagSet) (
 		}
 		text, _ := v.(string)
 		_, name, _ := strings.Cut(text, "flag redefined: ")
-		if fixed.Lookup(name) == nil {
+		if library.Lookup(name) == nil {
 			panic(v)
 		}
 		err = fmt.Errorf("the program defines the flag -%s too late; define it before Main is called: flags are already parsed when the pipeline is built", name)

@@ -20,7 +20,7 @@ func (o Options) StoredSchemas(ctx context.Context) (resolved.Record, error) {
 var ErrNothingToRun = errors.New("there is nothing to run")
 
 // buildOnStoredJob builds the pipeline with access to the stored schemas. The exit code applies only if there is an error.
-func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline, fixed *flag.FlagSet) (int, error) {
+func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline, library *flag.FlagSet) (int, error) {
 	var readErr error
 	read := sync.OnceValues(func() (record resolved.Record, _ error) {
 		// -explain reads no state, and contacts no broker, except when millrace upgrade checks its new program. That
@@ -38,7 +38,7 @@ func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline
 	withdraw := resolved.Offer(pipeline, job)
 	defer withdraw()
 
-	err := p.buildPipeline(pipeline, fixed)
+	err := p.buildPipeline(pipeline, library)
 	if readErr != nil { // it is not a mistake in the program
 		return ExitFailed, readErr
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -34,18 +33,8 @@ var commonSections = []UsageSection{
 	{"Debugging", nil, "sample trace trace-key trace-file"},
 }
 
-// DeprecatedFlagAliases maps deprecated flag names to their current ones.
-var DeprecatedFlagAliases = map[string]string{
-	"checkpoint-ship": "checkpoint-storage",
-	"commit-shipped":  "commit-after-upload",
-	"set-aside":       "quarantine-after",
-	"set-aside-dir":   "quarantine-dir",
-	"step-every":      "transaction-every",
-}
-
 // printUsage prints Millrace's flags by topic. The flags map is keyed by the original flag names, without ConflictingFlagPrefix.
-// For deprecated flags and the flags of other runners, it prints only the names, so that users can avoid those names in
-// their own programs.
+// For the flags of other runners, it prints only the names.
 func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, sections []UsageSection, runner string) {
 	w := fs.Output()
 	for _, topic := range sections {
@@ -65,13 +54,6 @@ func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, sections []UsageSe
 			section.PrintDefaults()
 		default:
 			fmt.Fprintf(w, "\n%s (described by -runner=%s -h):\n  -%s\n", topic.Title, topic.Runners[0], strings.Join(names, "\n  -"))
-		}
-	}
-	title := "\nDeprecated:\n"
-	for _, old := range slices.Sorted(maps.Keys(DeprecatedFlagAliases)) {
-		if f, ok := flags[old]; ok && fs.Lookup(f.Name) == nil {
-			fmt.Fprintf(w, "%s  -%s (use -%s)\n", title, f.Name, flags[DeprecatedFlagAliases[old]].Name)
-			title = ""
 		}
 	}
 }

@@ -10,9 +10,7 @@ import (
 )
 
 func TestTransformsAreIndexed(t *testing.T) {
-	requireLinksInPackageDoc(t, "transforms", func(d declaration) bool {
-		return d.isFunction && !strings.Contains(d.doc, "Deprecated:")
-	})
+	requireLinksInPackageDoc(t, "transforms", func(d declaration) bool { return d.isFunction })
 }
 
 func TestNamesThatAreNotForUsersAreExplained(t *testing.T) {

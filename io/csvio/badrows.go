@@ -49,12 +49,3 @@ func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], 
 	badrows.Attach(bad, requests...)
 	return rows
 }
-
-// ReadWithDeadLetters is like [Read] but also returns the bad rows.
-//
-// Deprecated: Pass [BadRows.To] to Read. The source keeps its name and its checkpointed position.
-func ReadWithDeadLetters[T any](p *model.Pipeline, pattern string, opts Options[T], transformOpts ...model.Option) (model.PCollection[T], model.PCollection[BadRow]) {
-	var bad BadRows
-	rows := Read(p, pattern, opts, append(slices.Clip(transformOpts), bad.To())...)
-	return rows, bad.Collection()
-}

@@ -16,9 +16,6 @@ type MissingOutputError struct {
 	Lost bool
 }
 
-// Deprecated: Use [MissingOutputError].
-type Gone = MissingOutputError
-
 func (g *MissingOutputError) Error() string {
 	const maxListed = 3
 	list := strings.Join(g.Things[:min(maxListed, len(g.Things))], ", ")

@@ -29,17 +29,12 @@ type Sequence struct {
 	// Start is when the first number is due, if there is a rate. It is rounded down to
 	// microseconds. The zero Time means the time of the first Read.
 	Start time.Time
-
-	// Deprecated: Use Unbounded.
-	Endless bool
 }
-
-func (s Sequence) isUnbounded() bool { return s.Unbounded || s.Endless }
 
 // Validate returns an error if s is invalid.
 func (s Sequence) Validate() error {
 	switch {
-	case !s.isUnbounded() && s.To < s.From:
+	case !s.Unbounded && s.To < s.From:
 		return fmt.Errorf("source.Sequence: To is %d and From is %d; To must not be less than From, unless Unbounded is set", s.To, s.From)
 	case s.Count < 0 || s.Per < 0:
 		return fmt.Errorf("source.Sequence: Count is %d and Per is %v; neither may be negative", s.Count, s.Per)
@@ -58,7 +53,7 @@ const maxRate = 1 << 20
 
 func (s Sequence) String() string {
 	text := fmt.Sprintf("%d to %d", s.From, s.To)
-	if s.isUnbounded() {
+	if s.Unbounded {
 		text = fmt.Sprintf("%d and on", s.From)
 	}
 	if s.hasRateLimit() {
@@ -73,14 +68,14 @@ func (s Sequence) Describe() string { return s.String() }
 func (s Sequence) hasRateLimit() bool { return s.Count > 0 }
 
 func (s Sequence) upperBound() int64 {
-	if s.isUnbounded() {
+	if s.Unbounded {
 		return math.MaxInt64
 	}
 	return s.To
 }
 
 // Bounded implements [Source].
-func (s Sequence) Bounded() bool { return !s.isUnbounded() }
+func (s Sequence) Bounded() bool { return !s.Unbounded }
 
 // Splits implements [Source].
 func (s Sequence) Splits(_ context.Context, hint int) ([]Split, error) {
@@ -99,7 +94,7 @@ func (s Sequence) Splits(_ context.Context, hint int) ([]Split, error) {
 	splits := make([]Split, n)
 	for i := range n {
 		at := sequenceRange{first: s.From + int64(i), end: s.upperBound(), step: int64(n), start: start}
-		if !s.isUnbounded() {
+		if !s.Unbounded {
 			at = sequenceRange{first: s.From + int64(left/n*i+left%n*i/n), end: s.From + int64(left/n*(i+1)+left%n*(i+1)/n), step: 1, start: start}
 		}
 		at.next = at.first
@@ -231,7 +226,7 @@ func (r *sequenceReader) Watermark() model.Timestamp {
 
 func (r *sequenceReader) Progress() Progress {
 	p := Progress{Done: r.countBetween(r.first, r.next)}
-	if !r.isUnbounded() {
+	if !r.Unbounded {
 		p.Total = r.countBetween(r.first, r.end)
 	}
 	return p
@@ -249,7 +244,7 @@ func (r *sequenceReader) TrySplit(fraction float64) (Split, bool, error) {
 	if r.next == r.first {
 		keep = max(keep, 1) // the residual must not start at the same element as the original split
 	}
-	if r.isUnbounded() || r.hasRateLimit() || keep >= left {
+	if r.Unbounded || r.hasRateLimit() || keep >= left {
 		return Split{}, false, nil
 	}
 	residual := r.sequenceRange

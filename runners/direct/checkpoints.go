@@ -106,11 +106,6 @@ type Checkpoints struct {
 	// WithholdPartial overrides EmitPartial.
 	WithholdPartial bool
 
-	// Deprecated: Use Storage.
-	Ship string
-	// Deprecated: Use CommitAfterUpload.
-	CommitShipped bool
-
 	fs            vfs.FS        // for tests
 	uploadBackoff time.Duration // for tests
 }
@@ -175,7 +170,6 @@ func positiveOrDefault[T ~int | ~int64](v, fallback T) T {
 // Diff reports what would happen to the state in Checkpoints.Dir or Checkpoints.Restore if r ran p. It changes
 // nothing, but it passes the stored rows of tables through the pipeline's functions to find out whether those have changed.
 func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
-	r = r.withDeprecatedFieldsApplied()
 	pl, err := plan.New(p)
 	if err != nil {
 		return nil, err

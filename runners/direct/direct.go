@@ -78,11 +78,6 @@ type Runner struct {
 	// Debug enables sampling and the tracing of a key.
 	Debug Debug
 
-	// Deprecated: Use QuarantineAfter.
-	SetAside int
-	// Deprecated: Use QuarantineDir.
-	SetAsideDir string
-
 	stopsBeforeReading bool                                          // set by Upgrade
 	readClock          func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
 }
@@ -99,14 +94,14 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 	if r.StopTimeout > 0 { // the job must not hang the caller's goroutine
 		return r.Start(ctx, p).Wait()
 	}
-	j := newJob(r.withDeprecatedFieldsApplied())
+	j := newJob(r)
 	j.run(ctx, p)
 	return j.Wait()
 }
 
 // Start is like Run, but returns immediately. The job also implements [runners.Querier].
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
-	j := newJob(r.withDeprecatedFieldsApplied())
+	j := newJob(r)
 	ctx, j.cancel = context.WithCancelCause(ctx)
 	j.mergeStopSignals()
 	go j.run(ctx, p)

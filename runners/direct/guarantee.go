@@ -21,7 +21,6 @@ const (
 // Guarantees returns the guarantee of each sink and ForEach of p under r, in pipeline order. It does not run the
 // pipeline.
 func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
-	r = r.withDeprecatedFieldsApplied()
 	pl, err := plan.New(p)
 	if err != nil {
 		return nil, err

@@ -114,22 +114,7 @@ type Runner struct {
 	// Logger receives the job's log; nil means slog.Default.
 	Logger *slog.Logger
 
-	// Deprecated: Use TransactionEvery.
-	StepEvery time.Duration
-	// Deprecated: Use CheckpointStorage.
-	Ship string
-	// Deprecated: Use QuarantineAfter.
-	SetAside int
-
 	upgrade *upgrade // set if the worker performs a step of an upgrade
-}
-
-// withDeprecatedFieldsApplied returns a copy of r in which each unset field takes the value of its deprecated
-// equivalent.
-func (r Runner) withDeprecatedFieldsApplied() Runner {
-	r.TransactionEvery, r.CheckpointStorage = cmp.Or(r.TransactionEvery, r.StepEvery), cmp.Or(r.CheckpointStorage, r.Ship)
-	r.QuarantineAfter = cmp.Or(r.QuarantineAfter, r.SetAside)
-	return r
 }
 
 const (
@@ -142,7 +127,7 @@ var appNamePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,199}$`)
 
 // Check validates r without contacting a broker.
 func (r Runner) Check() error {
-	switch r = r.withDeprecatedFieldsApplied(); {
+	switch {
 	case len(r.Brokers) == 0 || slices.ContainsFunc(r.Brokers, func(b string) bool { return strings.TrimSpace(b) == "" }):
 		return errors.New("the Kafka runner needs the address of a broker, such as localhost:9092 (-brokers, or kafka.Runner.Brokers)")
 	case r.App == "":
@@ -173,7 +158,6 @@ func (r Runner) Check() error {
 }
 
 func (r Runner) withDefaults() Runner {
-	r = r.withDeprecatedFieldsApplied()
 	r.TransactionEvery, r.CommitEvery = cmp.Or(r.TransactionEvery, 500*time.Millisecond), cmp.Or(r.CommitEvery, 10*time.Second)
 	r.SessionTimeout, r.StartupTimeout = cmp.Or(r.SessionTimeout, 6*time.Second), cmp.Or(r.StartupTimeout, time.Minute)
 	r.Restart, r.Logger = cmp.Or(r.Restart, restart.Default()), cmp.Or(r.Logger, slog.Default())

@@ -33,7 +33,7 @@ func TestTheReleasedAPIIsStillThere(t *testing.T) {
 	if !*recordAPI || !errors.Is(err, os.ErrNotExist) {
 		check(t, err)
 		for _, change := range now.incompatibilities(t, released) {
-			t.Errorf("%s; restore the released declaration, and mark it Deprecated if it has a replacement", change)
+			t.Errorf("%s; restore the released declaration, unless CHANGELOG.md has an upgrade step for it", change)
 		}
 	}
 	if *recordAPI && !t.Failed() {

@@ -1,5 +1,5 @@
-// Package promises tests two compatibility guarantees: programs written against commit 15d1c06 still compile and
-// behave the same, and state stored by that commit is restored in full. It is a separate module so that it does not
+// Package promises tests two compatibility guarantees: the API of the last release is still there, unless
+// CHANGELOG.md has an upgrade step, and the state that any release has stored is restored in full. It is a separate module so that it does not
 // slow down the library's tests.
 //
 //	go test -count=1 ./...
@@ -14,7 +14,8 @@
 //	go test -count=1 -run ReleasedAPI -record-api
 //
 // Some harmless changes are reported as well: widening a constraint, moving a type to another package with an alias in
-// its place, and changing what is "not for users". If they are the only reported changes, delete the file before
+// its place, and changing what is "not for users". If each reported change is one of those, or has an
+// upgrade step, delete the file before
 // running the command.
 //
 // The version of golang.org/x/tools in go.mod writes and reads the file, so its format does not depend on the Go

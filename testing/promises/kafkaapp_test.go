@@ -103,11 +103,11 @@ func (p place) startApp(s appSample) (stop func() int) {
 	address := p.broker.ListenAddrs()[0]
 	args := []string{
 		"-input", address, "-runner", "kafka", "-brokers", address, "-app", "app", "-key-groups", "2",
-		"-step-every", "50ms", "-padding", "10000", "-progress", "0", "-restart", "none",
+		"-transaction-every", "50ms", "-padding", "10000", "-progress", "0", "-restart", "none",
 	}
 	if s.ships {
 		p.must(os.MkdirAll(p.path("shipped"), 0o777))
-		args = append(args, "-checkpoint-ship", p.shippedURL())
+		args = append(args, "-checkpoint-storage", p.shippedURL())
 	}
 	var out bytes.Buffer
 	cmd := p.command(p.program, args...)

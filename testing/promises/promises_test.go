@@ -81,7 +81,7 @@ func opensWhole(p place, archive string) {
 // resuming.
 func (p place) wayBack() []string {
 	if p.ending == byLoss {
-		return []string{"-state-dir", "state", "-restore", p.shippedURL(), "-checkpoint-ship", p.shippedURL(), "-commit-shipped"}
+		return []string{"-state-dir", "state", "-restore", p.shippedURL(), "-checkpoint-storage", p.shippedURL(), "-commit-after-upload"}
 	}
 	p.run(p.program, p.args("-state-dir", "state", "-plan-diff")...)
 	switch {

@@ -121,7 +121,7 @@ func (p place) runHalf() {
 	const half = rows/2 - 50
 	args := p.args("-half", fmt.Sprint(half), "-state-dir", "state", "-checkpoint-every", "100ms", "-source-batch", "5", "-parallelism", "2")
 	if p.ending == byLoss {
-		args = append(args, "-checkpoint-ship", p.shippedURL(), "-commit-shipped")
+		args = append(args, "-checkpoint-storage", p.shippedURL(), "-commit-after-upload")
 	}
 	cmd := p.command(p.program, append(args, p.flags...)...)
 	p.must(cmd.Start())

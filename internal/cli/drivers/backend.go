@@ -88,28 +88,13 @@ func (b Backend) Role() cli.Role {
 }
 
 // AddFlags implements [cli.Backend]. It defines -runner, and the flags of all runners.
-func (b Backend) AddFlags(fixed, yielding *flag.FlagSet) {
+func (b Backend) AddFlags(fs *flag.FlagSet) {
 	*b.options.Name = b.name()
 	usage := "the `runner`, one of " + strings.Join(b.names, ", ") + ": direct is this process, kafka all processes with the same -app, and distributed any portable runner, such as flink or spark (default direct)"
-	fixed.Func("runner", usage, b.selectRunner)
+	fs.Func("runner", usage, b.selectRunner)
 	for _, name := range b.names {
-		d := b.drivers[name]
-		own := flag.NewFlagSet(name, flag.ContinueOnError)
-		d.AddFlags(own)
-		fixedNames := strings.Fields(d.traits().fixedFlags)
-		own.VisitAll(func(f *flag.Flag) {
-			if slices.Contains(fixedNames, f.Name) {
-				fixed.Var(f.Value, f.Name, f.Usage)
-			} else {
-				yielding.Var(f.Value, f.Name, f.Usage)
-			}
-		})
+		b.drivers[name].AddFlags(fs)
 	}
-	cli.DefineFlagAlias(fixed, yielding, "checkpoint-ship")
-	cli.DefineFlagAlias(fixed, yielding, "commit-shipped")
-	cli.DefineFlagAlias(yielding, yielding, "set-aside")
-	cli.DefineFlagAlias(yielding, yielding, "set-aside-dir")
-	cli.DefineFlagAlias(yielding, yielding, "step-every")
 }
 
 func (b Backend) selectRunner(name string) error {

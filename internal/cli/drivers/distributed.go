@@ -158,7 +158,6 @@ func (o Options) applyQuarantineFlags(r *distributed.Runner) error {
 func (d *distributedDriver) traits() traits {
 	t := traits{
 		usage:         distributedUsage,
-		fixedFlags:    "endpoint flink listen workers worker-binary work engine-option token-file key-groups tls-ca tls-cert",
 		storedSchemas: d.storedSchemas,
 	}
 	if *d.Work {

@@ -74,8 +74,6 @@ type traits struct {
 	usage cli.UsageSection
 	// extends, if set, names another runner whose flags also apply.
 	extends string
-	// fixedFlags lists the driver's flags whose names a program must not reuse, separated by spaces. It must not grow.
-	fixedFlags string
 	// inApplication and noResults are as in [cli.Role].
 	inApplication, noResults bool
 	// monitorsItself is set if the runner applies the options Progress and Stop.

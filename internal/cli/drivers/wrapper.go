@@ -60,7 +60,6 @@ func (d *wrapperDriver) explain(p *model.Pipeline) (string, error) {
 func (d *wrapperDriver) traits() traits {
 	t := d.wrapped.traits()
 	t.usage = d.externalDriver.traits().usage
-	t.fixedFlags = ""
 	t.extends = d.wrappedName
 	t.storedSchemas = d.storedSchemas
 

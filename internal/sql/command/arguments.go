@@ -32,17 +32,12 @@ func defineFlags(fs *flag.FlagSet, out *console.Console) (file *string) {
 // directFlags returns a function that looks up the flags of the command and of the direct runner.
 func directFlags() func(name string) *flag.Flag {
 	options := cli.NewOptions()
-	fixed, yielding := (&cli.Program{Options: options, Backend: options}).DefineFlags()
-	defineFlags(fixed, new(console.Console))
+	fs := (&cli.Program{Options: options, Backend: options}).DefineFlags()
+	defineFlags(fs, new(console.Console))
 	for _, name := range []string{"h", "help", "help-all", "version"} {
-		fixed.Bool(name, false, "")
+		fs.Bool(name, false, "")
 	}
-	return func(name string) *flag.Flag {
-		if f := fixed.Lookup(name); f != nil {
-			return f
-		}
-		return yielding.Lookup(name)
-	}
+	return fs.Lookup
 }
 
 func scanArguments(args []string) *commandLine {

@@ -128,12 +128,8 @@ var (
 )
 
 var transformsOfOneInput = map[string]func(c pairs){
-	"Async":        func(c pairs) { transforms.Async(c, oneCall, succeed) },
-	"AsyncBatches": func(c pairs) { transforms.AsyncBatches(c, oneCall, 2, succeed) },
-	//lint:ignore SA1019 existing programs still call it
-	"AsyncBatchesWithDeadLetters": func(c pairs) { transforms.AsyncBatchesWithDeadLetters(c, oneCall, 2, succeed) },
-	//lint:ignore SA1019 existing programs still call it
-	"AsyncWithDeadLetters":        func(c pairs) { transforms.AsyncWithDeadLetters(c, oneCall, succeed) },
+	"Async":                       func(c pairs) { transforms.Async(c, oneCall, succeed) },
+	"AsyncBatches":                func(c pairs) { transforms.AsyncBatches(c, oneCall, 2, succeed) },
 	"Changes":                     func(c pairs) { transforms.Changes(c) },
 	"CombineGlobally":             func(c pairs) { transforms.CombineGlobally(transforms.Values(c), transforms.Sum) },
 	"CombineOver":                 func(c pairs) { transforms.CombineOver(c, transforms.Preceding{Time: time.Hour}, transforms.Sum) },
@@ -197,13 +193,11 @@ var transformsOfOneInput = map[string]func(c pairs){
 	"TimeWeightedMean": func(c pairs) { transforms.TimeWeightedMean(c, everyMinute) },
 	"TryMap":           func(c pairs) { transforms.TryMap(c, succeed) },
 
-	//lint:ignore SA1019 existing programs still call it
-	"TryMapWithDeadLetters": func(c pairs) { transforms.TryMapWithDeadLetters(c, 1, succeed) },
-	"UpsertTable":           func(c pairs) { transforms.UpsertTable(upsertsOf(c), time.Hour) },
-	"Values":                func(c pairs) { transforms.Values(c) },
-	"Window":                func(c pairs) { transforms.Window(c, strategy{Windows: minutes}) },
-	"WithTimestamps":        func(c pairs) { transforms.WithTimestamps(c, func(pair) model.Timestamp { return 0 }) },
-	"Write":                 func(c pairs) { transforms.Write(c, place[pair]{}) },
+	"UpsertTable":    func(c pairs) { transforms.UpsertTable(upsertsOf(c), time.Hour) },
+	"Values":         func(c pairs) { transforms.Values(c) },
+	"Window":         func(c pairs) { transforms.Window(c, strategy{Windows: minutes}) },
+	"WithTimestamps": func(c pairs) { transforms.WithTimestamps(c, func(pair) model.Timestamp { return 0 }) },
+	"Write":          func(c pairs) { transforms.Write(c, place[pair]{}) },
 
 	"csvio.ReadAll":     func(c pairs) { csvio.ReadAll(transforms.Keys(c), csvio.Options[pair]{}) },
 	"csvio.Write":       func(c pairs) { csvio.Write(c, "out", csvio.WriteOptions{}) },

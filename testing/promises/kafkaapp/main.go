@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -28,13 +29,13 @@ var (
 	read    atomic.Int64
 )
 
-type number = millrace.KV[string, int64]
+type number = model.KV[string, int64]
 
 func main() {
 	millrace.Program{
 		Build: build,
 		// A job that starts from scratch may produce the right output too. This count exposes it.
-		Then: func(millrace.Report) error {
+		Then: func(runners.Report) error {
 			_, err := fmt.Println(read.Load())
 			return err
 		},
@@ -46,9 +47,9 @@ func parse(r kafkaio.Record) (n int64) {
 	return n
 }
 
-func build(p *millrace.Pipeline) error {
+func build(p *model.Pipeline) error {
 	cluster := kafkaio.Cluster{Brokers: []string{*address}}
-	write := func(c millrace.PCollection[number], name string) {
+	write := func(c model.PCollection[number], name string) {
 		records := transforms.Map(c, func(kv number) kafkaio.Record {
 			return kafkaio.Record{Key: []byte(name + " " + kv.Key), Value: fmt.Append(nil, kv.Value)}
 		})
@@ -63,11 +64,11 @@ func build(p *millrace.Pipeline) error {
 		}, source.BoundedOutOfOrderness(0)), model.Name("numbers"))
 	numbers := transforms.Map(records, func(r kafkaio.Record) number {
 		read.Add(1)
-		return millrace.KVOf(string(r.Key), parse(r))
+		return model.KVOf(string(r.Key), parse(r))
 	})
 
 	// One window is open halfway through the input.
-	windows := transforms.Window(numbers, millrace.WindowingStrategy{Windows: windowing.Fixed{Size: 3 * time.Minute}})
+	windows := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Fixed{Size: 3 * time.Minute}})
 	write(transforms.CombinePerKey(windows, transforms.Sum, model.Name("sums")), "sum")
 
 	// Each result depends on all earlier elements of its key.
@@ -75,7 +76,7 @@ func build(p *millrace.Pipeline) error {
 	write(transforms.DoKeyed(numbers, []state.Cell{history}, func(_ context.Context, e *transforms.Keyed[string, int64], to transforms.Output[number]) error {
 		all := history.Get(e) + strings.Repeat(".", 1+*padding)
 		history.Set(e, all)
-		to.Emit(millrace.KVOf(e.Key, int64(len(all))))
+		to.Emit(model.KVOf(e.Key, int64(len(all))))
 		return nil
 	}, model.Name("lengths")), "length")
 	return nil

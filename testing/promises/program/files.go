@@ -6,7 +6,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/outbox"
@@ -17,8 +16,8 @@ import (
 )
 
 // sources covers read positions for each kind of source.
-func sources(p *millrace.Pipeline) {
-	count := func(name string, c millrace.PCollection[int64]) {
+func sources(p *model.Pipeline) {
+	count := func(name string, c model.PCollection[int64]) {
 		write(transforms.CombineGlobally(transforms.Map(c, func(n int64) int64 { reached(n); return n }), transforms.Combine2(transforms.Counting[int64], transforms.Sum[int64], func(n, sum int64) string { return fmt.Sprint(n, " ", sum) }), model.Name("sum of "+name)), name)
 	}
 	number := func(s string) (n int64) { fmt.Sscan(s, &n); return n }
@@ -39,7 +38,7 @@ func sources(p *millrace.Pipeline) {
 }
 
 // sinks covers output that is prepared but not yet committed.
-func sinks(p *millrace.Pipeline) {
+func sinks(p *model.Pipeline) {
 	rows := read(p)
 	// After half of the input, a delivery exits the process, so the other sinks do not commit that checkpoint.
 	transforms.Write(rows, outbox.Sink("letters", func(_ context.Context, key string, r Row) error {
@@ -49,5 +48,5 @@ func sinks(p *millrace.Pipeline) {
 	write(transforms.Map(rows, func(r Row) int64 { return r.ID }), "lines")
 	csvio.Write(rows, out("rows"), csvio.WriteOptions{Shards: 3}, model.Name("rows"))
 	textio.Write(transforms.Map(rows, func(r Row) string { return fmt.Sprint("z", r.ID) }), out("packed"), textio.WriteOptions{Compression: compression.Gzip, Suffix: ".gz"}, model.Name("packed"))
-	write(transforms.Table(transforms.Map(rows, func(r Row) millrace.KV[string, int64] { return millrace.KVOf(r.User, r.Ms) }), model.Name("newest")), "table-newest")
+	write(transforms.Table(transforms.Map(rows, func(r Row) model.KV[string, int64] { return model.KVOf(r.User, r.Ms) }), model.Name("newest")), "table-newest")
 }

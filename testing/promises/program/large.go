@@ -6,7 +6,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/transforms"
@@ -15,27 +14,27 @@ import (
 
 // large covers windows and a side input with many keys, and keys with many values. With a small memory budget, they
 // are stored in format 4 encodings.
-func large(p *millrace.Pipeline) {
+func large(p *model.Pipeline) {
 	rows := read(p)
-	spread := func(keys int64, name string) millrace.PCollection[millrace.KV[int64, int64]] {
-		return transforms.FlatMap(rows, func(r Row) iter.Seq[millrace.KV[int64, int64]] {
-			return func(yield func(millrace.KV[int64, int64]) bool) {
-				for i := r.ID * 8; i < r.ID*8+8 && yield(millrace.KVOf(i*7919%keys, i)); i++ {
+	spread := func(keys int64, name string) model.PCollection[model.KV[int64, int64]] {
+		return transforms.FlatMap(rows, func(r Row) iter.Seq[model.KV[int64, int64]] {
+			return func(yield func(model.KV[int64, int64]) bool) {
+				for i := r.ID * 8; i < r.ID*8+8 && yield(model.KVOf(i*7919%keys, i)); i++ {
 				}
 			}
 		}, model.Name(name))
 	}
 	many, few := spread(1000, "many"), spread(2, "few")
-	day := millrace.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}}
+	day := model.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}}
 	write(transforms.Map(transforms.GroupByKey(transforms.Window(many, day), model.Name("groups")), summed), "groups")
 	write(transforms.Map(transforms.GroupByKey(transforms.Window(few, day), model.Name("large groups")), summed), "large-groups")
-	sessions := millrace.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}
+	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}
 	write(transforms.Map(transforms.GroupByKey(transforms.Window(few, sessions), model.Name("sessions")), summed), "sessions")
 
 	bag := state.NewBag[int64]("bag")
 	write(transforms.DoKeyed(few, []state.Cell{bag}, func(_ context.Context, e *transforms.Keyed[int64, int64], to transforms.Output[string]) error {
 		if bag.Add(e, e.Value); bag.Len(e) == 4000 {
-			to.Emit(summed(millrace.KVOf(e.Key, bag.All(e))))
+			to.Emit(summed(model.KVOf(e.Key, bag.All(e))))
 		}
 		return nil
 	}, model.Name("bags")), "bags")
@@ -45,7 +44,7 @@ func large(p *millrace.Pipeline) {
 	}, model.Name("with side")), "with-side")
 }
 
-func summed(g millrace.KV[int64, iter.Seq[int64]]) string {
+func summed(g model.KV[int64, iter.Seq[int64]]) string {
 	var n, sum int64
 	for v := range g.Value {
 		n, sum = n+1, sum+v

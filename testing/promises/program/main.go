@@ -16,9 +16,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 )
 
-var cases = map[string]func(*millrace.Pipeline){
+var cases = map[string]func(*model.Pipeline){
 	"windows": windows, "sessions": sessionWindows, "triggers": triggered, "retractions": retractions,
 	"keyed": keyed, "joins": joins, "tables": tables, "sides": sides, "services": services, "sequences": sequences,
 	"paged": paged, "large": large, "midway": midway, "lists": lists, "sources": sources, "sinks": sinks, "kafka": kafka, "draining": draining, "sql": database,
@@ -34,7 +36,7 @@ func main() {
 	name := flag.String("case", "", "which pipeline")
 	flag.Int64Var(&half, "half", 0, "read slowly from this element on")
 	millrace.Program{
-		Build: func(p *millrace.Pipeline) error {
+		Build: func(p *model.Pipeline) error {
 			build, ok := cases[*name]
 			if !ok {
 				return fmt.Errorf("no case %q", *name)
@@ -43,7 +45,7 @@ func main() {
 			return nil
 		},
 		// A job that starts from scratch may produce the right output too. This count exposes it.
-		Then: func(millrace.Report) error {
+		Then: func(runners.Report) error {
 			_, err := fmt.Println(taken.Load())
 			return err
 		},

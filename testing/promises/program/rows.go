@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -36,7 +35,7 @@ func (r Row) String() string {
 
 func at(r Row) model.Timestamp { return model.Timestamp(r.Ms * 1000) }
 
-func read(p *millrace.Pipeline) millrace.PCollection[Row] {
+func read(p *model.Pipeline) model.PCollection[Row] {
 	rows := csvio.Read(p, "in/events-*.csv", csvio.Options[Row]{EventTime: at, OutOfOrderness: 5 * time.Second}, model.Name("events"))
 	return transforms.Map(rows, func(r Row) Row { reached(r.ID); return r })
 }
@@ -44,25 +43,25 @@ func read(p *millrace.Pipeline) millrace.PCollection[Row] {
 func out(name string) string { return "out/" + name }
 
 // write writes each element and retraction with its window.
-func write[T any](c millrace.PCollection[T], name string) {
-	lines := transforms.Do(c, func(_ context.Context, e transforms.Element[T], to transforms.Output[string]) error {
+func write[T any](c model.PCollection[T], name string) {
+	lines := transforms.Do(c, func(_ context.Context, e model.Element[T], to transforms.Output[string]) error {
 		to.Emit(fmt.Sprintf("%s %v %v", name, e.Window, e.Value))
 		return nil
 	}, model.Name("lines of "+name))
 	textio.Write(lines, out(name), textio.WriteOptions{ChangeColumn: strings.HasPrefix(name, "table")}, model.Name("sink of "+name))
 }
 
-func byUser(c millrace.PCollection[Row]) millrace.PCollection[millrace.KV[string, Row]] {
+func byUser(c model.PCollection[Row]) model.PCollection[model.KV[string, Row]] {
 	return transforms.KeyBy(c, func(r Row) string { return r.User })
 }
 
-func amounts(c millrace.PCollection[Row]) millrace.PCollection[millrace.KV[string, int64]] {
-	return transforms.Map(c, func(r Row) millrace.KV[string, int64] { return millrace.KVOf(r.Kind, r.Amount) })
+func amounts(c model.PCollection[Row]) model.PCollection[model.KV[string, int64]] {
+	return transforms.Map(c, func(r Row) model.KV[string, int64] { return model.KVOf(r.Kind, r.Amount) })
 }
 
-func of(c millrace.PCollection[Row], kinds ...string) millrace.PCollection[millrace.KV[string, int64]] {
+func of(c model.PCollection[Row], kinds ...string) model.PCollection[model.KV[string, int64]] {
 	some := transforms.Filter(c, func(r Row) bool { return slices.Contains(kinds, r.Kind) })
-	return transforms.Map(some, func(r Row) millrace.KV[string, int64] { return millrace.KVOf(r.User, r.ID) })
+	return transforms.Map(some, func(r Row) model.KV[string, int64] { return model.KVOf(r.User, r.ID) })
 }
 
 func sorted[T any](vs iter.Seq[T]) string {
@@ -74,4 +73,4 @@ func sorted[T any](vs iter.Seq[T]) string {
 	return strings.Join(s, " ")
 }
 
-var minute = millrace.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}
+var minute = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}

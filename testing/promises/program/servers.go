@@ -9,7 +9,6 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
@@ -22,19 +21,19 @@ var broker = flag.String("broker", "", "the `address` of a Kafka broker")
 func cluster() kafkaio.Cluster { return kafkaio.Cluster{Brokers: []string{*broker}} }
 
 // numbers reads the topic "in", whose records have a key and a number.
-func numbers(p *millrace.Pipeline, toEnd bool) millrace.PCollection[millrace.KV[string, int64]] {
+func numbers(p *model.Pipeline, toEnd bool) model.PCollection[model.KV[string, int64]] {
 	records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: cluster(), Topics: []string{"in"}, Start: kafkaio.Earliest(), ToEnd: toEnd}, model.Name("numbers"))
-	return transforms.Map(records, func(r kafkaio.Record) millrace.KV[string, int64] {
+	return transforms.Map(records, func(r kafkaio.Record) model.KV[string, int64] {
 		var n int64
 		fmt.Sscan(string(r.Value), &n)
 		reached(n)
-		return millrace.KVOf(string(r.Key), n)
+		return model.KVOf(string(r.Key), n)
 	})
 }
 
 // kafka covers partition offsets, and transactions that are prepared but not yet committed.
-func kafka(p *millrace.Pipeline) {
-	record := func(kv millrace.KV[string, int64]) kafkaio.Record {
+func kafka(p *model.Pipeline) {
+	record := func(kv model.KV[string, int64]) kafkaio.Record {
 		return kafkaio.Record{Key: []byte(kv.Key), Value: fmt.Append(nil, kv.Value)}
 	}
 	to := kafkaio.WriteOptions{Cluster: cluster(), Topic: "out"}
@@ -44,12 +43,12 @@ func kafka(p *millrace.Pipeline) {
 }
 
 // draining covers an unfinished drain, in which window results are waiting for a service.
-func draining(p *millrace.Pipeline) {
+func draining(p *model.Pipeline) {
 	// Without a state directory, read to the end to produce the uninterrupted output.
 	endless := flag.Lookup("state-dir").Value.String() != ""
-	days := transforms.Window(numbers(p, !endless), millrace.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}})
+	days := transforms.Window(numbers(p, !endless), model.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}})
 	sums := transforms.CombinePerKey(days, transforms.Sum, model.Name("sums"))
-	write(transforms.Async(sums, transforms.Calls{AtOnce: 2}, func(ctx context.Context, kv millrace.KV[string, int64]) (string, error) {
+	write(transforms.Async(sums, transforms.Calls{AtOnce: 2}, func(ctx context.Context, kv model.KV[string, int64]) (string, error) {
 		if half > 0 {
 			<-ctx.Done()
 			return "", ctx.Err()
@@ -60,7 +59,7 @@ func draining(p *millrace.Pipeline) {
 
 // database covers rows that are prepared but not yet committed. The table has no primary key, so duplicate writes
 // are visible.
-func database(p *millrace.Pipeline) {
+func database(p *model.Pipeline) {
 	db, err := sql.Open("sqlite", "file:out.db?_txlock=immediate&_pragma=busy_timeout(60000)")
 	if err == nil {
 		_, err = db.Exec("CREATE TABLE IF NOT EXISTS lines (line TEXT)")

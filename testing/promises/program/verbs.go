@@ -6,7 +6,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -16,9 +15,9 @@ import (
 )
 
 // keyed covers every kind of state cell and timer.
-func keyed(p *millrace.Pipeline) {
+func keyed(p *model.Pipeline) {
 	rows := read(p)
-	write(transforms.ParDoKeyed(transforms.Window(byUser(rows), millrace.WindowingStrategy{Windows: windowing.Fixed{Size: 4 * time.Minute}}), newKeeper(), model.Name("windowed")), "cells")
+	write(transforms.ParDoKeyed(transforms.Window(byUser(rows), model.WindowingStrategy{Windows: windowing.Fixed{Size: 4 * time.Minute}}), newKeeper(), model.Name("windowed")), "cells")
 	write(transforms.ParDoKeyed(byUser(rows), newKeeper(), model.Name("global")), "global-cells")
 	seen := state.NewValue[int64]("last", state.ExpireAfterEventTime(1000*time.Hour))
 	write(transforms.DoKeyed(transforms.OrderByTime(byUser(rows), nil, model.Name("in order")), []state.Cell{seen}, func(_ context.Context, e *transforms.Keyed[string, Row], to transforms.Output[string]) error {
@@ -31,7 +30,7 @@ func keyed(p *millrace.Pipeline) {
 }
 
 // joins covers elements buffered by temporal joins.
-func joins(p *millrace.Pipeline) {
+func joins(p *model.Pipeline) {
 	rows := read(p)
 	a, b, prices := of(rows, "k0", "k4"), of(rows, "k1"), of(rows, "k2", "k3")
 	within := transforms.Within{Before: 10 * time.Second, After: 20 * time.Second}
@@ -43,14 +42,14 @@ func joins(p *millrace.Pipeline) {
 }
 
 // tables covers tables, table joins and changelogs.
-func tables(p *millrace.Pipeline) {
+func tables(p *model.Pipeline) {
 	rows := read(p)
-	orders := transforms.Map(rows, func(r Row) millrace.KV[int64, string] { return millrace.KVOf(r.ID%70, r.User) })
-	users := transforms.Map(transforms.Filter(rows, func(r Row) bool { return r.Kind < "k3" }), func(r Row) millrace.KV[string, *int64] {
+	orders := transforms.Map(rows, func(r Row) model.KV[int64, string] { return model.KVOf(r.ID%70, r.User) })
+	users := transforms.Map(transforms.Filter(rows, func(r Row) bool { return r.Kind < "k3" }), func(r Row) model.KV[string, *int64] {
 		if r.Amount < 0 {
-			return millrace.KVOf(r.User, (*int64)(nil))
+			return model.KVOf(r.User, (*int64)(nil))
 		}
-		return millrace.KVOf(r.User, &r.Amount)
+		return model.KVOf(r.User, &r.Amount)
 	})
 	a, b := transforms.Table(orders, model.Name("orders")), transforms.UpsertTable(users, time.Minute, model.Name("users"))
 	write(a, "table-orders")
@@ -58,27 +57,27 @@ func tables(p *millrace.Pipeline) {
 	write(transforms.JoinByForeignKey(a, b, func(_ int64, user string) string { return user }, func(_ int64, user string, n int64) string { return fmt.Sprint(user, n) }, model.Name("refers")), "table-refers")
 	write(transforms.LeftJoinByForeignKey(a, b, func(_ int64, user string) string { return user }, func(_ int64, user string, n int64, found bool) string { return fmt.Sprint(user, n, found) }, model.Name("may refer")), "table-may-refer")
 	write(transforms.Count(transforms.Values(a), model.Name("orders of a user")), "table-count")
-	kinds := transforms.Table(transforms.Map(rows, func(r Row) millrace.KV[string, string] { return millrace.KVOf(r.User, r.Kind) }), model.Name("kinds"))
+	kinds := transforms.Table(transforms.Map(rows, func(r Row) model.KV[string, string] { return model.KVOf(r.User, r.Kind) }), model.Name("kinds"))
 	write(transforms.FullJoin(b, kinds, func(k string, n int64, kind string, inA, inB bool) string { return fmt.Sprint(k, n, kind, inA, inB) }, model.Name("both")), "table-both")
 	write(transforms.Suppress(kinds, triggers.AfterCount{N: 20}, model.Name("slow")), "table-suppressed")
-	changes := transforms.Changes(transforms.Filter(kinds, func(kv millrace.KV[string, string]) bool { return kv.Value == "k1" }), model.Name("changes"))
-	counts := transforms.Map(changes, func(c transforms.Change[millrace.KV[string, string]]) millrace.KV[string, int64] {
+	changes := transforms.Changes(transforms.Filter(kinds, func(kv model.KV[string, string]) bool { return kv.Value == "k1" }), model.Name("changes"))
+	counts := transforms.Map(changes, func(c transforms.Change[model.KV[string, string]]) model.KV[string, int64] {
 		switch c.Kind {
 		case transforms.Insert:
-			return millrace.KVOf(c.New.Key, int64(1))
+			return model.KVOf(c.New.Key, int64(1))
 		case transforms.Delete:
-			return millrace.KVOf(c.Old.Key, int64(-1))
+			return model.KVOf(c.Old.Key, int64(-1))
 		}
-		return millrace.KVOf(c.New.Key, int64(0))
+		return model.KVOf(c.New.Key, int64(0))
 	})
-	write(transforms.Filter(transforms.CombinePerKey(counts, transforms.Sum, model.Name("present")), func(kv millrace.KV[string, int64]) bool { return kv.Value != 0 }), "table-present")
+	write(transforms.Filter(transforms.CombinePerKey(counts, transforms.Sum, model.Name("present")), func(kv model.KV[string, int64]) bool { return kv.Value != 0 }), "table-present")
 	// Whether rows from about 100 s before the end have expired depends on the last watermark.
-	recent := transforms.ExpiringTable(transforms.Map(rows, func(r Row) millrace.KV[int64, int64] { return millrace.KVOf(r.ID%170, r.Ms) }), 100*time.Second, model.Name("recent"))
-	write(transforms.Filter(recent, func(kv millrace.KV[int64, int64]) bool { return kv.Value < 1709208490000 || kv.Value > 1709208505000 }), "table-recent")
+	recent := transforms.ExpiringTable(transforms.Map(rows, func(r Row) model.KV[int64, int64] { return model.KVOf(r.ID%170, r.Ms) }), 100*time.Second, model.Name("recent"))
+	write(transforms.Filter(recent, func(kv model.KV[int64, int64]) bool { return kv.Value < 1709208490000 || kv.Value > 1709208505000 }), "table-recent")
 }
 
 // sides covers side inputs and elements that wait for them.
-func sides(p *millrace.Pipeline) {
+func sides(p *model.Pipeline) {
 	minutes := transforms.Window(read(p), minute)
 	totals := transforms.AsMap(transforms.CombinePerKey(amounts(minutes), transforms.Sum, model.Name("totals")))
 	all := transforms.AsSingletonOr(transforms.CombineGlobally(minutes, transforms.Counting, model.Name("all")), -1)
@@ -86,7 +85,7 @@ func sides(p *millrace.Pipeline) {
 		sum, ok := s.A.Get(r.Kind)
 		return fmt.Sprint(r.ID, " ", sum, ok, s.B)
 	}, model.Name("with sides")), "with-sides")
-	names := transforms.AsMap(csvio.Read(p, "in/names.csv", csvio.Options[millrace.KV[string, string]]{Columns: []string{"key", "value"}}, model.Name("names")))
+	names := transforms.AsMap(csvio.Read(p, "in/names.csv", csvio.Options[model.KV[string, string]]{Columns: []string{"key", "value"}}, model.Name("names")))
 	write(transforms.Wait(transforms.Map(minutes, func(r Row) int64 { return r.ID }), transforms.CombineGlobally(minutes, transforms.Counting, model.Name("before")), model.Name("wait")), "waited")
 	write(transforms.MapWith(minutes, names, func(r Row, names transforms.MapView[string, string]) string {
 		n, _ := names.Get(r.User)
@@ -95,7 +94,7 @@ func sides(p *millrace.Pipeline) {
 }
 
 // services covers in-flight async calls and queued elements.
-func services(p *millrace.Pipeline) {
+func services(p *model.Pipeline) {
 	rows := read(p)
 	// The service stops responding shortly before half of the input.
 	ask := func(ctx context.Context, r Row) (string, error) {
@@ -123,8 +122,8 @@ func services(p *millrace.Pipeline) {
 		per = 2 * time.Second
 	}
 	write(transforms.Map(transforms.LimitRate(rows, 100, per, model.Name("rate")), func(r Row) int64 { return r.ID }), "rate")
-	batches := transforms.GroupIntoBatches(transforms.Map(rows, func(r Row) millrace.KV[string, int64] { return millrace.KVOf(r.User, r.ID) }), transforms.Batches{Values: 9, Wait: 1000 * time.Hour}, model.Name("groups"))
-	write(transforms.FlatMap(batches, func(kv millrace.KV[string, []int64]) iter.Seq[string] {
+	batches := transforms.GroupIntoBatches(transforms.Map(rows, func(r Row) model.KV[string, int64] { return model.KVOf(r.User, r.ID) }), transforms.Batches{Values: 9, Wait: 1000 * time.Hour}, model.Name("groups"))
+	write(transforms.FlatMap(batches, func(kv model.KV[string, []int64]) iter.Seq[string] {
 		return func(yield func(string) bool) {
 			for _, v := range kv.Value {
 				if !yield(fmt.Sprint(kv.Key, v)) {
@@ -136,7 +135,7 @@ func services(p *millrace.Pipeline) {
 }
 
 // sequences covers transforms that process a key's elements in order.
-func sequences(p *millrace.Pipeline) {
+func sequences(p *model.Pipeline) {
 	rows := read(p)
 	users := byUser(rows)
 	up := transforms.Pattern[Row]{Within: 40 * time.Second, Steps: []transforms.Step[Row]{
@@ -154,7 +153,7 @@ func sequences(p *millrace.Pipeline) {
 		return s
 	}, model.Name("pattern")), "pattern")
 	write(transforms.GroupIntoSessions(users, 5*time.Second, func(r Row) bool { return r.Kind == "k6" }, model.Name("until k6")), "sessions")
-	levels := transforms.Map(rows, func(r Row) millrace.KV[string, float64] { return millrace.KVOf(r.User, float64(r.Amount)) })
+	levels := transforms.Map(rows, func(r Row) model.KV[string, float64] { return model.KVOf(r.User, float64(r.Amount)) })
 	grid := transforms.Grid{Every: 10 * time.Second, MaxGap: time.Minute}
 	write(transforms.FillGaps(levels, grid, transforms.Linear[float64], model.Name("gaps")), "gaps")
 	write(transforms.TimeWeightedMean(levels, grid, model.Name("weighted")), "weighted")
@@ -162,16 +161,16 @@ func sequences(p *millrace.Pipeline) {
 	write(transforms.Map(transforms.Deduplicate(rows, pair, 1000*time.Hour, model.Name("first")), pair), "first")
 	write(transforms.Map(transforms.DeduplicateByProcessingTime(rows, pair, 1000*time.Hour, model.Name("first by the clock")), pair), "first-by-the-clock")
 	write(transforms.LatestPerKey(users, model.Name("latest")), "latest")
-	write(transforms.Map(transforms.SamplePerKey(users, 100_000, model.Name("sample")), func(kv millrace.KV[string, []Row]) string { return fmt.Sprint(kv.Key, len(kv.Value)) }), "sample")
+	write(transforms.Map(transforms.SamplePerKey(users, 100_000, model.Name("sample")), func(kv model.KV[string, []Row]) string { return fmt.Sprint(kv.Key, len(kv.Value)) }), "sample")
 }
 
 // paged covers more keys than fit in -state-memory.
-func paged(p *millrace.Pipeline) {
+func paged(p *model.Pipeline) {
 	rows := read(p)
-	many := transforms.FlatMap(rows, func(r Row) iter.Seq[millrace.KV[int64, string]] {
-		return func(yield func(millrace.KV[int64, string]) bool) {
+	many := transforms.FlatMap(rows, func(r Row) iter.Seq[model.KV[int64, string]] {
+		return func(yield func(model.KV[int64, string]) bool) {
 			for i := range int64(4) {
-				if !yield(millrace.KVOf((r.ID*7919+i*104729)%2500, r.User)) {
+				if !yield(model.KVOf((r.ID*7919+i*104729)%2500, r.User)) {
 					return
 				}
 			}
@@ -181,6 +180,6 @@ func paged(p *millrace.Pipeline) {
 	users := state.NewSet[string]("users")
 	done := transforms.ParDoKeyed(many, counter{n, users, state.NewEventTimer("end")}, model.Name("counter"))
 	write(done, "counted")
-	sessions := transforms.Window(many, millrace.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Minute}})
+	sessions := transforms.Window(many, model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Minute}})
 	write(transforms.CombinePerKey(sessions, transforms.Counting, model.Name("sessions")), "sessions")
 }

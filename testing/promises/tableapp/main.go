@@ -24,7 +24,7 @@ var (
 	prefix  = flag.String("prefix", "", "a `prefix` for the topic out, which moves the mirrors")
 )
 
-type number = millrace.KV[string, int64]
+type number = model.KV[string, int64]
 
 type row struct {
 	Name string
@@ -33,9 +33,9 @@ type row struct {
 
 func main() { millrace.Program{Build: build}.Main() }
 
-func build(p *millrace.Pipeline) error {
+func build(p *model.Pipeline) error {
 	cluster := kafkaio.Cluster{Brokers: []string{*address}}
-	write := func(c millrace.PCollection[number], name string) {
+	write := func(c model.PCollection[number], name string) {
 		records := transforms.Map(c, func(kv number) kafkaio.Record {
 			return kafkaio.Record{Key: []byte(kv.Key), Value: fmt.Append(nil, kv.Value)}
 		})
@@ -47,14 +47,14 @@ func build(p *millrace.Pipeline) error {
 	table := transforms.Table(transforms.Map(records, func(r kafkaio.Record) number {
 		var n int64
 		fmt.Sscan(string(r.Value), &n)
-		return millrace.KVOf(fmt.Sprint(n%10), n)
+		return model.KVOf(fmt.Sprint(n%10), n)
 	}), model.Name("latest"))
 
-	scaled := transforms.Map(table, func(kv number) number { return millrace.KVOf("go", kv.Value**factor) })
+	scaled := transforms.Map(table, func(kv number) number { return model.KVOf("go", kv.Value**factor) })
 	write(transforms.CombinePerKey(scaled, transforms.Sum, model.Name("sum")), "write go")
 
 	rows := transforms.Map(table, func(kv number) row { return row{"sql", kv.Value} })
 	sums := streamsql.Query[row](p, "query", "SELECT name, sum(n) AS n FROM latest WHERE "+*where+" GROUP BY name", streamsql.From("latest", rows))
-	write(transforms.Map(sums, func(r row) number { return millrace.KVOf(r.Name, r.N) }), "write sql")
+	write(transforms.Map(sums, func(r row) number { return model.KVOf(r.Name, r.N) }), "write sql")
 	return nil
 }

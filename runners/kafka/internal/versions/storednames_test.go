@@ -43,8 +43,8 @@ func call(_ context.Context, kv model.KV[string, int]) (int, error) { return kv.
 // builtins applies each stateful transform to an input with timestamps, and to one with windows.
 var builtins = map[string]func(c, windowed pairs){
 	"Async": func(c, _ pairs) {
-		//lint:ignore SA1019 the names that it stores must stay, too
-		transforms.AsyncWithDeadLetters(c, transforms.Calls{AtOnce: 2, Timeout: time.Second}, call)
+		var letters transforms.DeadLetters[model.KV[string, int]]
+		transforms.Async(c, transforms.Calls{AtOnce: 2, Timeout: time.Second}, call, letters.To())
 	},
 	"Changes":         func(c, _ pairs) { transforms.Reshuffle(transforms.Changes(transforms.Table(c))) },
 	"CombineGlobally": func(_, w pairs) { transforms.CombineGlobally(transforms.Values(w), transforms.Mean[int]) },

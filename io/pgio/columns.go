@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -34,13 +33,6 @@ type columnVersion struct {
 // hasNewField reports whether the stored rows lack a field that now reads the column, as after a field was renamed.
 func (v columnVersion) hasNewField(old columnVersion) bool {
 	return old.Fields != nil && !containsAll(old.Fields, v.Fields)
-}
-
-// widens reports whether v has a wider integer type than old. That migration is routine and rarely has a USING clause.
-func (v columnVersion) widens(old columnVersion) bool {
-	types := []string{"smallint", "integer", "bigint", "numeric"}
-	i := slices.Index(types, old.Type)
-	return v.Number == old.Number && i >= 0 && slices.Index(types, v.Type) > i
 }
 
 const columnVersionQuery = `SELECT attname, attnum, a.xmin, ` + tableFile + `, labels, concat_ws(' ', enums, composites),
@@ -99,9 +91,13 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 			versions[names[i]] = columnVersion{rows[i][1], rows[i][2], rows[i][3], strings.Fields(rows[i][4]), strings.Fields(rows[i][5]), rows[i][6], rows[i][7], readers, f.isText && rows[i][7] == "character"}
 		} else { // keep the name of a dropped column, which may return
 			for name := range p.columns() {
-				if f.columnIndex([]string{name}) == 0 {
-					versions[name] = columnVersion{}
+				if f.columnIndex([]string{name}) != 0 {
+					continue
 				}
+				if err := c.checkRename(f, *p, name, rows); err != nil {
+					return nil, err
+				}
+				versions[name] = columnVersion{}
 			}
 		}
 	}
@@ -126,10 +122,6 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 		if !known || v.Number == "" { // the stream reports a missing column, and only a pointer field can do without it
 			continue
 		}
-		if v.widens(old) && p.Streaming && !c.storesRows {
-			warncode.ChangesMissed.Report(ctx, table, name).Warn("a column has a wider type; if the migration had a USING clause, rows that were already read are stale, so "+resnapshotAdvice, "table", table, "column", name)
-			continue
-		}
 		if differs, err := v.mayDifferFrom(ctx, db, old, table); err != nil {
 			return nil, err
 		} else if differs {
@@ -138,17 +130,29 @@ func (c *capture) checkColumns(ctx context.Context, db conn, table string, p *po
 		}
 	}
 	switch id := fmt.Sprintf("%08x", migration.Sum32()); {
-	case len(altered) == 0 || strings.Contains(c.AcceptMigrations, id):
+	case len(altered) == 0 || c.accepts(id):
 	case c.storesRows:
 		return versions, c.scheduleReread(ctx, db, p, changesLost("migration %s added, dropped, rewrote or replaced the columns %v, or altered their type", id, altered))
 	case !p.Streaming:
 		p.File = "" // see readSnapshot
 	default:
-		return nil, fmt.Errorf("the columns %v were rewritten or replaced, or their type was altered, so rows that were already read may be stale; %s. "+
-			"If the migration kept every value, add %q to Options.AcceptMigrations instead (%w)",
-			altered, resnapshotAdvice, id, source.ErrChanged)
+		event := fmt.Sprintf("the columns %v were rewritten or replaced, or their type was altered, so rows that were already read may be stale", altered)
+		return nil, c.requireAcceptance(id, event, "the migration kept every value")
 	}
 	return versions, nil
+}
+
+// checkRename fails if the former column of a pointer field has another name among the rows of columnVersionQuery. The
+// field would be nil although its values exist. The stream reports the missing column of any other field.
+func (c *capture) checkRename(f field, p position, former string, rows [][]string) error {
+	number := p.columns()[former].Number
+	i := slices.IndexFunc(rows, func(r []string) bool { return r[1] == number })
+	id := eventID(p.Table, former, number)
+	if i < 0 || !f.optional || f.isText || c.accepts(id) {
+		return nil
+	}
+	return fmt.Errorf("column %s was renamed to %s, so field %s would be nil; tag the field db:%[2]q or, to let it be nil, add %[4]q to Options.AcceptMigrations (%[5]w)",
+		former, rows[i][0], f.name, id, source.ErrChanged)
 }
 
 // reportTypeChanges calls TextColumns.CheckTypes. Before a snapshot, old is nil.

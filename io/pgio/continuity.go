@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A catalogVersion identifies the catalog rows that make the server publish the table. The stream does not report that
@@ -17,10 +15,15 @@ type catalogVersion struct {
 	OID         string `json:"oid"`         // of the publication
 	Xmin        string `json:"xmin"`        // of the publication's row, which holds the publish option
 	Settings    string `json:"settings"`    // hash of that row
+	// RowVersions lists the ctid of each version of that row that has not been vacuumed. It is nil in older positions,
+	// and if the source stores its table.
+	RowVersions []string `json:"row_versions,omitempty"`
 	// Memberships identifies each reason for the publication to include the table: "all" tables, the "table" itself, or
 	// its schema or partitioned parent. The table was always included if one of them has lasted.
 	Memberships []string `json:"memberships"`
 	File        string   `json:"file"` // the table's file node
+	// Toast is the OID of the table's TOAST table. It is empty if there is none, and in older positions.
+	Toast string `json:"toast,omitempty"`
 	// Columns has the version of each column that a field reads. It is nil in older positions.
 	Columns map[string]columnVersion `json:"columns,omitempty"`
 	// PrimaryKey is the OID of the constraint. It is empty in older positions.
@@ -43,7 +46,7 @@ const catalogVersionQuery = `WITH family AS (SELECT $2::oid AS id UNION SELECT r
 		WHERE m.refclassid = 'pg_publication'::regclass AND m.refobjid = p.oid)),
 		relfilenode, c.oid::regclass, relpersistence, to_regclass($3)::oid <> c.oid, ` + hasChildren + `, pubviaroot AND relispartition,
 		EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate),
-		(SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p')
+		(SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'), nullif(reltoastrelid, 0)
 	FROM pg_publication p, pg_class c WHERE pubname = $1 AND c.oid = $2`
 
 // checkCatalog verifies that the server has published every change of the table since p.Catalog was recorded, and
@@ -67,7 +70,13 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 	if err := c.checkChildren(r[8]); err != nil {
 		return err
 	}
-	old, now := p.Catalog, &catalogVersion{c.Publication, r[0], r[1], r[2], strings.Fields(r[3]), r[4], nil, r[11], nil}
+	old := p.Catalog
+	now := &catalogVersion{Publication: c.Publication, OID: r[0], Xmin: r[1], Settings: r[2], Memberships: strings.Fields(r[3]), File: r[4], Toast: r[12], PrimaryKey: r[11]}
+	if !c.storesRows {
+		if now.RowVersions, err = listRowVersions(ctx, db, old, now); err != nil {
+			return err
+		}
+	}
 	if c.storesRows && old != nil && (old.Publication != now.Publication || old.OID != now.OID) {
 		return streamLost("publication %s is not the one that the checkpoint was read through", c.Publication)
 	}
@@ -98,17 +107,20 @@ func (c *capture) checkCatalog(ctx context.Context, db conn, t *table, p *positi
 }
 
 // checkContinuity returns a doubt if the table may have been unpublished between p.Catalog and now. Some evidence also
-// has harmless causes. A source that stores its table can afford to doubt it, but the others only warn.
+// has harmless causes. A source that stores its table can afford to doubt it, but the others look for a proof.
 func (c *capture) checkContinuity(ctx context.Context, db conn, name string, p position, now *catalogVersion) error {
 	old := p.Catalog
 	lasting := slices.DeleteFunc(slices.Clone(now.Memberships), func(m string) bool { return !slices.Contains(old.Memberships, m) })
 	switch {
 	case old.OID != now.OID || len(lasting) == 0:
 		return changesLost("the table was removed from publication %s and added again, or its column list or row filter was changed, so changes may be lost", c.Publication)
-	case old.Xmin != now.Xmin && (old.Settings == now.Settings || c.storesRows):
+	case old.Xmin != now.Xmin && c.storesRows:
 		return changesLost("the options of publication %s were set again, so changes may be lost", c.Publication)
-	case old.Xmin != now.Xmin:
-		warncode.ChangesMissed.Report(ctx, c.Publication).Warn("the publication has a new owner, name or option; if its publish option was also restricted for a while, changes are lost, so "+resnapshotAdvice, "publication", c.Publication)
+	case old.Xmin != now.Xmin && !now.isNextVersionOf(old):
+		event := fmt.Sprintf("publication %s was altered several times, so changes may be lost if its options were set again", c.Publication)
+		if err := c.requireAcceptance(eventID(now.OID, now.Xmin), event, "its publish option was never restricted"); err != nil {
+			return err
+		}
 	case c.storesRows && old.PrimaryKey != "" && old.PrimaryKey != now.PrimaryKey:
 		return changesLost("the primary key was replaced")
 	}
@@ -120,14 +132,48 @@ func (c *capture) checkContinuity(ctx context.Context, db conn, name string, p p
 	if c.storesRows {
 		return changesLost("the table was rewritten or truncated, which can hide an unlogged period because publication %s does not name the table", c.Publication)
 	}
-	if err := checkRewrite(ctx, db, name, p.Table); err != nil {
-		return err
+	if old.Toast != "" && now.Toast != "" {
+		return c.checkToastTables(old.Toast, now.Toast)
 	}
-	warncode.ChangesMissed.Report(ctx, name).Warn("the table was rewritten or truncated; if it was also unlogged for a while, changes are lost, so "+resnapshotAdvice, "table", name)
-	return nil
+	return checkRewrite(ctx, db, name, p.Table)
 }
 
-// checkRewrite fails if the table got its new file from SET LOGGED. ALTER TABLE inserts all rows again, and updates
+// listRowVersions returns now.RowVersions. The function currtid2 follows any version of a row to the latest one. The slot
+// keeps vacuum from removing the versions that the stream has yet to pass.
+func listRowVersions(ctx context.Context, db conn, old, now *catalogVersion) ([]string, error) {
+	const maxRowsPerPage = 291
+	rows, err := db.queryRows(ctx, `SELECT version FROM pg_publication p,
+			generate_series(0, pg_relation_size('pg_publication') / current_setting('block_size')::int - 1) page, generate_series(1, $3::int) item,
+			CAST(format('(%s,%s)', page, item) AS tid) version
+		WHERE p.oid = $1 AND p.xmin = $2::xid AND currtid2('pg_catalog.pg_publication', version) = p.ctid`, now.OID, now.Xmin, fmt.Sprint(maxRowsPerPage))
+	if rows == nil && old != nil && old.Xmin == now.Xmin { // the row has just been updated, which the next check counts
+		return old.RowVersions, err
+	}
+	return slices.Concat(rows...), err
+}
+
+// isNextVersionOf reports whether the publication's row was updated only once since old, as by a new owner. Both versions
+// publish all changes, so none was lost.
+func (v *catalogVersion) isNextVersionOf(old *catalogVersion) bool {
+	if old.RowVersions == nil {
+		return len(v.RowVersions) == 2
+	}
+	added := slices.DeleteFunc(slices.Clone(v.RowVersions), func(ctid string) bool { return slices.Contains(old.RowVersions, ctid) })
+	return len(added) == 1 && len(v.RowVersions) > 1
+}
+
+// checkToastTables compares the OIDs of TOAST tables before and after a rewrite. TRUNCATE, VACUUM FULL and CLUSTER keep
+// them. ALTER TABLE replaces them, both for SET UNLOGGED and for a column.
+func (c *capture) checkToastTables(old, now string) error {
+	if old == now {
+		return nil
+	}
+	event := "ALTER TABLE has rewritten the table or a partition, as SET UNLOGGED and SET LOGGED do, and changes of an unlogged table are not replicated"
+	return c.requireAcceptance(eventID(now), event, "it was never unlogged")
+}
+
+// checkRewrite fails if a table without a TOAST table got its new file from SET LOGGED.
+// ALTER TABLE inserts all rows again, and updates
 // pg_class in the same command. In contrast, VACUUM FULL keeps the xmin of each row, rows that follow a TRUNCATE
 // are newer than the pg_class row, and a rewrite for a column also updates pg_attribute.
 func checkRewrite(ctx context.Context, db conn, name string, oid uint32) error {

@@ -11,8 +11,9 @@ import (
 // is an empty group. It belongs to one pipeline.
 //
 // Unlike with ShareSlot, each table has the transforms and the state that it has with a slot of its own. A table can
-// therefore join or leave the group without losing state, and a job that was started before it had a group continues
-// unchanged. Only the direct runner shares the slot; on other runners, each table has its own.
+// therefore join or leave the group without losing state.
+//
+// Only the direct runner shares the slot; on other runners, each table has its own.
 //
 // The slot is that of the table with the first slot name at the first start, and keeps its name. A job without a state
 // directory uses a temporary slot instead.
@@ -26,7 +27,7 @@ type SlotGroup struct {
 type Sharing uint8
 
 const (
-	// ShareIfNew uses the group's slot, unless the job has already read the table through a slot of its own.
+	// ShareIfNew uses the group's slot. It fails if the job has already read the table through a slot of its own.
 	ShareIfNew Sharing = iota
 	// ShareAlways uses the group's slot.
 	ShareAlways

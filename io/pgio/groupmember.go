@@ -4,10 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -108,6 +108,10 @@ func (m *memberSource) Open(ctx context.Context, split source.Split) (source.Rea
 	return &checkingReader{Reader: r, check: m.checkTexts}, nil
 }
 
+// errOwnSlot leaves the choice to the user, because a move leaves a slot behind, which retains WAL until it is dropped.
+var errOwnSlot = errors.New("the table has a replication slot of its own, so results can show part of a transaction; " +
+	"to move it to the job's shared slot, add share_slot = true to the table; to keep its slot, add share_slot = false")
+
 func (m *memberSource) openUnchecked(ctx context.Context, split source.Split) (source.Reader[textChange], error) {
 	p, err := parseMemberPosition(split)
 	if err != nil {
@@ -124,8 +128,7 @@ func (m *memberSource) openUnchecked(ctx context.Context, split source.Split) (s
 
 	switch {
 	case a != nil:
-		ctxlog.FromContext(ctx).Warn("the table keeps its own replication slot, so results can show part of a transaction", "table", m.Table, "slot", m.Slot,
-			"to do", "to move it to the job's shared slot, add share_slot = true to the table and restart; to keep its slot without this warning, add share_slot = false")
+		return nil, transforms.Permanent(m.wrapError(errOwnSlot))
 	case p.Unread:
 		own, err := m.alone.Splits(ctx, 1)
 		if err != nil {

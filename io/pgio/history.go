@@ -2,13 +2,14 @@ package pgio
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
-	"github.com/millrace/millrace/internal/warncode"
 )
 
 // An LSN does not identify a point in history: a server that is restored from a copy writes other transactions at the
@@ -16,6 +17,14 @@ import (
 // Therefore a stream starts at the last commit that the reader has seen, and verifies that the WAL from there to the
 // position has that commit and no other change of the table. The slot of a copy predates the lost WAL, so it can still
 // decode that range.
+//
+// If the slot has passed that commit, the slot itself is the evidence: a reader confirmed its LSN after the commit, so
+// a copy that has the slot also has the commit. That does not hold for a slot that was created after a restore, which
+// markedLSN tells apart.
+
+// markedLSN returns the LSN that a reader confirms to the slot in place of lsn. WAL records start at even LSNs, so the
+// preceding odd LSN releases the same transactions, and a newly created slot never has it.
+func markedLSN(lsn pglogrepl.LSN) pglogrepl.LSN { return (lsn - 1) | 1 }
 
 // A commit identifies a transaction that changed the table. If Time is zero, it is only the LSN at which reading began.
 type commit struct {
@@ -59,39 +68,73 @@ func (c *capture) checkTimeline(ctx context.Context, p *position, slot slotStatu
 	return nil
 }
 
-// checkSnapshotHistory verifies that a restarted server has the transactions that the snapshot has seen and the stream
-// has yet to reach. They precede the logical message that ends at p.Until, so it suffices to find that message.
-func (c *capture) checkSnapshotHistory(ctx context.Context, db conn, p position, slot slotStatus) error {
-	if p.Until == 0 || p.ServerStart == slot.serverStart || db.majorVersion() < 14 { // older servers do not send messages
+// checkRestart verifies that a restarted server has the part of p's history that the stream cannot verify. A restored
+// server and a physical copy both look like a restart.
+func (c *capture) checkRestart(ctx context.Context, db conn, p position, slot slotStatus) error {
+	if p.ServerStart == "" || p.ServerStart == slot.serverStart {
 		return nil
 	}
-	for _, end := range []pglogrepl.LSN{p.Until + 1<<20, slot.walFlushLSN} { // the message's commit is usually the next record
-		r, err := db.queryRow(ctx, `SELECT 1 FROM pg_logical_slot_peek_binary_changes($1, $2, NULL, 'proto_version', '1', 'publication_names', $3, 'messages', 'true')
-			WHERE lsn = $4 AND get_byte(data, 0) = ascii('M')`, c.Slot, end.String(), quoteIdentifier(c.Publication), p.Until.String())
-		if r != nil || err != nil {
+	isProven, err := c.proveHistory(ctx, db, p, slot)
+	if err != nil {
+		return err
+	}
+	if !isProven {
+		reason := "the server has restarted, and its slot does not show that it still has the rows that were read, as after a restore from a backup"
+		if c.storesRows {
+			return streamLost("%s", reason)
+		}
+		if err := c.requireAcceptance(eventID(slot.serverStart), reason, "the server was only restarted"); err != nil {
 			return err
 		}
 	}
-	return historyError(fmt.Sprintf("the start of the snapshot at %s is missing", p.Until))
+	ctxlog.FromContext(ctx).Info("the PostgreSQL server has restarted, or the URL now leads to a replica or a copy of it", "table", c.Table)
+	return nil
 }
 
-// logServerRestart logs that the server is not the run that p was read from. A restored server and a physical copy both
-// look like a restart. The line is a warning unless the stream or the slot can confirm the history.
-func logServerRestart(ctx context.Context, table string, p position, slot slotStatus, majorVersion int) {
-	if p.ServerStart == "" || p.ServerStart == slot.serverStart {
-		return
+// proveHistory reports whether the server has the history up to the point from which the stream verifies it. It returns
+// a doubt if the history is known to differ.
+func (c *capture) proveHistory(ctx context.Context, db conn, p position, slot slotStatus) (bool, error) {
+	confirmed := slot.confirmedFlushLSN
+	switch {
+	case !p.Streaming && p.Until == 0: // no row has been read
+		return true, nil
+	case p.Until != 0: // the snapshot has seen transactions that the stream has yet to reach
+		found, err := c.findMessage(ctx, db, p.Until, slot)
+		if err == nil && !found && db.sendsMessages() {
+			err = historyError(fmt.Sprintf("the start of the snapshot at %s is missing", p.Until))
+		}
+		return found, err
+	case confirmed == p.LSN: // a recreated slot would not be exactly at the position
+		return true, nil
+	case p.Commit.LSN < confirmed:
+		return confirmed == markedLSN(confirmed), nil
+	case p.Commit.Time != 0: // the stream replays the commit
+		return true, nil
 	}
-	log := ctxlog.FromContext(ctx).With("table", table)
 
-	// A recreated slot would not be exactly at the position.
-	isVerifiable := slot.confirmedFlushLSN == p.LSN || p.Commit.Time != 0 && p.Commit.LSN >= slot.confirmedFlushLSN
-	if isVerifiable && (p.Until == 0 || majorVersion >= 14) {
-		log.Info("the PostgreSQL server has restarted, or the URL now leads to a replica or a copy of it")
-		return
+	// The slot may be older than the snapshot, and no change has followed. Reading began at a message.
+	return c.findMessage(ctx, db, p.Commit.LSN, slot)
+}
+
+// sendsMessages reports whether the server decodes logical messages.
+func (c conn) sendsMessages() bool { return c.majorVersion() >= 14 }
+
+// findMessage reports whether the slot has a logical message that ends at lsn.
+func (c *capture) findMessage(ctx context.Context, db conn, lsn pglogrepl.LSN, slot slotStatus) (bool, error) {
+	if !db.sendsMessages() {
+		return false, nil
 	}
-	log = warncode.HistoryUnverified.Report(ctxlog.WithLogger(ctx, log), table, slot.serverStart, p.LSN.String())
-	log.Warn("the PostgreSQL server has restarted, and its slot cannot confirm that it still has the rows that were read",
-		"to do", "nothing after an ordinary restart; after a restore from a backup, set the reread option, or take a new snapshot for pgio.Changes")
+	for _, end := range []pglogrepl.LSN{lsn + 1<<20, slot.walFlushLSN} { // the message's commit is usually the next record
+		r, err := db.queryRow(ctx, `SELECT 1 FROM pg_logical_slot_peek_binary_changes($1, $2, NULL, 'proto_version', '1', 'publication_names', $3, 'messages', 'true')
+			WHERE lsn = $4 AND get_byte(data, 0) = ascii('M')`, c.Slot, end.String(), quoteIdentifier(c.Publication), lsn.String())
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42704" { // the slot has a change that is older than the publication
+			return false, nil
+		}
+		if r != nil || err != nil {
+			return r != nil, err
+		}
+	}
+	return false, nil
 }
 
 // A replay is the start of a stream, up to the position at which the reader stopped.

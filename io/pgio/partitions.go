@@ -6,8 +6,6 @@ import (
 	"strconv"
 
 	"github.com/jackc/pglogrepl"
-
-	"github.com/millrace/millrace/internal/warncode"
 )
 
 // A partitioned table is read as one table. Its snapshot queries the root, and its stream has the changes of each
@@ -22,6 +20,8 @@ type partitionVersion struct {
 	Link string `json:"link"`
 	// File is the file node. It is empty if the partition is partitioned itself.
 	File string `json:"file,omitempty"`
+	// Toast is as in [catalogVersion].
+	Toast string `json:"toast,omitempty"`
 	// EmptyAt is set if the partition needed no reread because it was empty at this LSN. An earlier change may concern
 	// a row that was never emitted.
 	EmptyAt pglogrepl.LSN `json:"empty_at,omitempty"`
@@ -57,7 +57,8 @@ const partitionsQuery = partitionTree + `SELECT id, parent, id::regclass, link, 
 		has_table_privilege(id, 'SELECT'),
 		CASE WHEN relkind = 'p' THEN '' WHEN relpersistence <> 'p' THEN 'unlogged' WHEN NOT (` + identityHasKey + `) THEN 'identity'
 			WHEN EXISTS (SELECT FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid WHERE prrelid = id AND pubname = $2
-				AND coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') IS NOT NULL) THEN 'filtered' END
+				AND coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') IS NOT NULL) THEN 'filtered' END,
+		nullif(reltoastrelid, 0)
 	FROM tree JOIN pg_class c ON c.oid = id WHERE depth > 0 ORDER BY depth, c.oid`
 
 func parseOID(s string) uint32 {
@@ -86,7 +87,7 @@ func (c *capture) listPartitions(ctx context.Context, db conn, t *table) (partit
 			return nil, fmt.Errorf("publication %s has a row filter or column list for partition %s, so changes may be lost; set Options.Publication to a new name", c.Publication, name)
 		}
 		partitions = append(partitions, partition{
-			partitionVersion: partitionVersion{Link: r[3], File: r[4]},
+			partitionVersion: partitionVersion{Link: r[3], File: r[4], Toast: r[8]},
 			oid:              parseOID(r[0]), parent: parseOID(r[1]), name: name,
 			wasCreatedInPlace: r[5] == "t", isReadable: r[6] == "t",
 		})
@@ -115,6 +116,7 @@ func (c *capture) checkPartitions(ctx context.Context, db conn, t *table, p posi
 	}
 
 	wasAttached := map[uint32]bool{}
+	var oldToasts, newToasts string // one migration can rewrite all partitions, and must have one ID
 	for _, part := range partitions {
 		old, isKnown := p.Catalog.Partitions[part.oid]
 		if !isKnown {
@@ -126,15 +128,23 @@ func (c *capture) checkPartitions(ctx context.Context, db conn, t *table, p posi
 		case part.File == "": // its own partitions follow
 		case wasAttached[part.oid]:
 			part.EmptyAt, err = checkEmpty(ctx, db, part)
-		case part.File != old.File && p.Streaming: // readSnapshot compares the files of an unfinished snapshot
-			err = c.checkPartitionRewrite(ctx, db, part)
+		case part.File == old.File || !p.Streaming: // readSnapshot compares the files of an unfinished snapshot
+
+		// A new file is treated as in checkContinuity, for a table that the publication does not name.
+		case c.storesRows:
+			err = changesLost("partition %s was truncated or rewritten", part.name)
+		case old.Toast != "" && part.Toast != "":
+			oldToasts += old.Toast + " "
+			newToasts += part.Toast + " "
+		case part.isReadable:
+			err = checkRewrite(ctx, db, part.name, part.oid)
 		}
 		if err != nil {
 			return now, err
 		}
 		now[part.oid] = part.partitionVersion
 	}
-	return now, nil
+	return now, c.checkToastTables(oldToasts, newToasts)
 }
 
 // checkEmpty returns an LSN at which an attached partition was empty, or a doubt.
@@ -151,20 +161,6 @@ func checkEmpty(ctx context.Context, db conn, part partition) (pglogrepl.LSN, er
 
 func attachedError(name string) error {
 	return changesLost("partition %s was attached, and may have had rows", name)
-}
-
-// checkPartitionRewrite treats a new file as checkContinuity does for a table that the publication does not name.
-func (c *capture) checkPartitionRewrite(ctx context.Context, db conn, part partition) error {
-	if c.storesRows {
-		return changesLost("partition %s was truncated or rewritten", part.name)
-	}
-	if part.isReadable {
-		if err := checkRewrite(ctx, db, part.name, part.oid); err != nil {
-			return err
-		}
-	}
-	warncode.ChangesMissed.Report(ctx, part.name).Warn("a partition was rewritten or truncated; if it was also unlogged for a while, changes are lost, so "+resnapshotAdvice, "partition", part.name)
-	return nil
 }
 
 // checkSnapshotPartitions must be called while the snapshot holds its locks. They do not block ATTACH, so the snapshot

@@ -67,7 +67,7 @@ type Options struct {
 	// AcceptMigrations lists, separated by spaces, the IDs of migrations that kept every value. PostgreSQL does not
 	// replicate values that DDL changes, so [Changes] fails after DDL that may have done so, with an error that has the
 	// migration's ID. The other sources read the table again unless the ID is listed. An ID applies to one migration,
-	// and can be removed after the next checkpoint.
+	// and can be removed after the next checkpoint. The errors for other events that may be harmless have such an ID too.
 	//
 	// Altering a field's column can also count as a rewrite if, between the same two catalog checks or while the job is
 	// stopped, the table is truncated or rewritten for another column.
@@ -114,19 +114,17 @@ type Change[T any] struct {
 //   - The table is recreated, replaced by renaming, or removed from the publication.
 //   - A restore or a failover has lost changes that the job has read, or would make it skip new ones.
 //   - A table with rows is attached as a partition, or a partition is detached, dropped or truncated.
-//   - A migration rewrites a field's column or changes its values; see [Options.AcceptMigrations].
 //
-// It only warns after these events:
-//   - The publication gets a new owner, name or option. If its publish option is also toggled between the same two
-//     catalog checks, changes are lost.
-//   - VACUUM FULL or CLUSTER rewrites a partition. The same holds for those commands and TRUNCATE under a publication
-//     that does not name the table, such as FOR ALL TABLES. Such a rewrite can hide a period in which the table was
-//     unlogged, whose changes are lost. Under such a publication, they are also lost if the table is empty at the next
-//     check.
-//   - A column gets a wider integer type. If the migration also changes its values with USING, the rows already read
-//     are stale; start with an empty state directory.
-//   - The column of a pointer field is dropped or renamed. The field is nil in later changes. If the column is renamed
-//     back between two checks, the field is nil in the changes in between.
+// It also fails after these events, unless [Options.AcceptMigrations] has the ID from the error:
+//   - A migration rewrites a field's column, even to a wider integer type, or changes its values.
+//   - The column of a pointer field is renamed. If the column is dropped, the field is nil in later changes.
+//   - The publication is altered more than once between two catalog checks, which can hide a restricted publish option.
+//   - ALTER TABLE rewrites a partition, or a table that the publication does not name, as with FOR ALL TABLES. That can
+//     hide a period in which the table was unlogged.
+//   - The server has restarted, and the slot does not show that it still has the rows that were read.
+//
+// VACUUM FULL, CLUSTER, TRUNCATE and a new owner of the publication do not fail it. If all columns have a fixed width, it
+// detects an unlogged period only while the table has rows that SET LOGGED has written.
 //
 // An added field or column has its value only in later changes. A row that moves to another partition is a Delete and
 // an Insert. Truncating a partitioned table emits a Truncate with a warning, and fails the job if a partition is added

@@ -112,6 +112,16 @@ func TestStoredPositionWithTypePartsAndGoKeys(t *testing.T) {
 	}
 }
 
+func TestStoredPositionWithRowVersionsAndToastTables(t *testing.T) {
+	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
+		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","row_versions":["(0,1)","(0,3)"],"memberships":["all"],"file":"16384","toast":"16387",` +
+		`"partitions":{"16405":{"link":"733","file":"16405","toast":"16408"}}}}`
+	p, err := parsePosition(source.Split{Position: []byte(stored)})
+	if got := p.toSplit().Position; err != nil || string(got) != stored {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestStoredPositionOfAReread(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"time":"1970-01-01T00:00:00Z",` +
 		`"catalog":{"publication":"p","oid":"16390","xmin":"731","settings":"9e107d9d","memberships":["all"],"file":"16384","primary_key":"16388"},` +
@@ -166,9 +176,9 @@ func TestCheckpointOfAnotherHistoryIsNotConfirmed(t *testing.T) {
 		position position
 		want     uint64
 	}{
-		{position{LSN: 10}, 10}, // older positions name no run of the server
-		{position{LSN: 900, ServerStart: "original"}, 10},
-		{position{LSN: 20, ServerStart: "restored"}, 20},
+		{position{LSN: 10}, 9}, // older positions name no run of the server
+		{position{LSN: 900, ServerStart: "original"}, 9},
+		{position{LSN: 20, ServerStart: "restored"}, 19},
 	} {
 		err := c.Acknowledge(t.Context(), []source.Split{step.position.toSplit()})
 		if got := stream.lsn.Load(); err != nil || got != step.want {

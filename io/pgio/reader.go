@@ -87,7 +87,6 @@ func (s *session) run(ctx context.Context, p position) error {
 	if err := s.checkPosition(ctx, db, &p); err != nil {
 		return err
 	}
-	s.warnOfKeyTexts(ctx, s.table.key, p)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
 	g.Go(func() (err error) {
@@ -122,10 +121,9 @@ func (s *session) checkPosition(ctx context.Context, db conn, p *position) (err 
 	if err := s.checkCatalog(ctx, db, s.table, p); err != nil {
 		return err
 	}
-	if err := s.checkSnapshotHistory(ctx, db, *p, status); err != nil {
+	if err := s.checkRestart(ctx, db, *p, status); err != nil {
 		return err
 	}
-	logServerRestart(ctx, s.Table, *p, status, db.majorVersion())
 	p.Location = s.table.location // the table may have been moved, or its database renamed
 	s.firstSlotStatus.Store(&status)
 	return nil

@@ -426,7 +426,7 @@ func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	for attempt := 0; ; attempt++ {
 		_, err = db.queryRow(ctx, `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
 			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3
-			AND `+serverStart+`::text = $4`, c.Slot, p.LSN.String(), p.Cluster, p.ServerStart)
+			AND `+serverStart+`::text = $4`, c.Slot, markedLSN(p.LSN).String(), p.Cluster, p.ServerStart)
 		if !isTransient(err) || attempt == 10 {
 			return err
 		}

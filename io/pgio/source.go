@@ -64,7 +64,7 @@ func (c *confirmation) advance(p position) {
 	if p.ServerStart != "" && p.ServerStart != c.serverStart {
 		return
 	}
-	c.lsn.Store(max(c.lsn.Load(), uint64(p.LSN)))
+	c.lsn.Store(max(c.lsn.Load(), uint64(markedLSN(p.LSN))))
 }
 
 var (

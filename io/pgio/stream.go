@@ -55,6 +55,9 @@ type stream struct {
 	inTransaction  bool
 	xid            uint32
 	txnChangeCount int64 // number of changes so far in the transaction
+
+	keysMove         bool // see keysCanChangeShards
+	lastDeletionTime model.Timestamp
 }
 
 // streamChanges sends the changes of each session's table, from the position with the same index.
@@ -74,6 +77,8 @@ func streamChanges(ctx context.Context, sessions []*session, positions []positio
 		}
 		t.session, t.lead, t.db, t.pos, t.baseTypes = session, st, db, positions[i], map[uint32]string{}
 		t.relations = map[uint32]*relation{}
+		t.keysMove = t.keysCanChangeShards(t.table.key, t.pos)
+		t.lastDeletionTime = t.pos.Time // the position may follow a deletion
 		st.tables, start = append(st.tables, t), min(start, t.pos.Commit.LSN)
 		if err := t.table.findKeyOperators(ctx, db); err != nil {
 			return err
@@ -349,6 +354,9 @@ func (s *stream) countChangeAndCheckUnread() bool {
 }
 
 func (s *stream) addChange(c Change[any], oldRow any) {
+	if s.keysMove {
+		s.orderAcrossShards(c.Op)
+	}
 	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.txnChangeCount
 	s.lead.pending = append(s.lead.pending, changeWithPosition{Change: c, oldRow: oldRow, table: s.index, timestamp: s.pos.Time, changesToSkip: s.txnChangeCount, commitTime: s.commit.Time})
 }

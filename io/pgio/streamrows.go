@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -40,10 +41,10 @@ func (s *stream) buildRelationDecoder(ctx context.Context) (err error) {
 		if err := s.checkPublication(ctx, s.db, s.table); err != nil { // the column may exist, but not be published
 			return err
 		}
-		if s.storesRows && s.pos.RereadAt == 0 && s.pos.hasColumnMissingFrom(names) {
-			return changesLost("a change lacks a column that the table has now, because the column was renamed or added")
+		if err := s.checkMissingColumns(ctx, names); err != nil {
+			return err
 		}
-		ctxlog.FromContext(ctx).Warn("some optional fields match no column of the table and will stay nil", "table", s.Table, "fields", s.relation.decoder.fieldsWithoutColumn)
+		ctxlog.FromContext(ctx).Info("some optional fields are nil, because the table has no column for them", "table", s.Table, "fields", s.relation.decoder.fieldsWithoutColumn)
 	}
 	for _, i := range s.relation.decoder.keyColumnIndexes {
 		if s.relation.Columns[i].Flags&1 == 0 {
@@ -51,6 +52,37 @@ func (s *stream) buildRelationDecoder(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// checkMissingColumns is called if the columns of a change, which have the given names, leave an optional field nil. That
+// is correct only if the table had no such column.
+func (s *stream) checkMissingColumns(ctx context.Context, names []string) error {
+	if s.storesRows {
+		if s.pos.RereadAt == 0 && s.pos.hasColumnMissingFrom(names) {
+			return changesLost("a change lacks a column that the table has now, because the column was renamed or added")
+		}
+		return nil
+	}
+
+	// A rename must be found before its first change is emitted.
+	if err := s.checkCatalog(ctx, s.db, s.table, &s.pos); err != nil || !s.pos.hasColumnMissingFrom(names) {
+		return err
+	}
+
+	// The change predates the field's column, unless it has that column under a name that is gone.
+	current, err := s.db.queryRows(ctx, `SELECT attname FROM pg_attribute WHERE attrelid = $1`, fmt.Sprint(s.pos.Table))
+	if err != nil {
+		return err
+	}
+	gone := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.ContainsFunc(current, func(r []string) bool { return r[0] == name })
+	})
+	if len(gone) == 0 {
+		return nil
+	}
+	fields := s.relation.decoder.fieldsWithoutColumn
+	event := fmt.Sprintf("a change has the former columns %v and none for the fields %v, as after a rename", gone, fields)
+	return s.requireAcceptance(eventID(s.pos.Table, gone, fields), event, "those fields may be nil in such changes")
 }
 
 // handleRowMessage handles an insert, update or delete. The old row is nil for an insert. For an update, it is present

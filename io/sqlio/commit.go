@@ -110,6 +110,7 @@ func (c *commit) runInParts(ctx context.Context) error {
 		n := chunksPerTransaction(rest)
 		t.chunks = rest[:n]
 		rest = rest[n:]
+		t.laterChunks = rest
 		if err := c.run(ctx); err != nil {
 			return err
 		}

@@ -83,11 +83,18 @@ type Target[T any] struct {
 	CreateStatement string
 	// Check, if set, is called before rows become part of a checkpoint. An error fails the job.
 	Check func(context.Context) error
+	// CheckRow, if set, is called before a sink inserts or updates a row. It rejects the row with an error that is wrapped
+	// in [transforms.Permanent].
+	CheckRow func(context.Context, T) error
 }
 
 func (t Target[T]) upserter() *upserter {
 	row := rowLayout{reflect.TypeFor[[]driver.Value](), append([]string{}, t.Columns...)}
-	return &upserter{table: t.Table, keyColumns: slices.Clone(t.Key), row: row, createStatement: t.CreateStatement, checkPending: t.Check}
+	u := &upserter{table: t.Table, keyColumns: slices.Clone(t.Key), row: row, createStatement: t.CreateStatement, checkPending: t.Check}
+	if t.CheckRow != nil {
+		u.checkRow = func(ctx context.Context, value any) error { return t.CheckRow(ctx, *value.(*T)) }
+	}
+	return u
 }
 
 func (t Target[T]) row(v T) []driver.Value {

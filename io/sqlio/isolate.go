@@ -46,8 +46,8 @@ func asRowError(ctx context.Context, err error) error {
 type tableWriter struct {
 	*tableCommit
 	x *transaction
-	// previous is the sink's last commit, or nil.
-	previous *acknowledgedCommit
+	// previous is the result of previousToken.
+	previous string
 	cleansUp bool
 
 	// span is the number of rows of the next range.

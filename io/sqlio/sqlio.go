@@ -160,8 +160,6 @@ type database struct {
 	useSingleTransaction atomic.Bool
 	// traits describes the database. It is nil until the table of commit tokens is known to exist.
 	traits atomic.Pointer[serverTraits]
-	// lastCommit is nil before the first commit of this process, and after its loss has been reported.
-	lastCommit atomic.Pointer[acknowledgedCommit]
 
 	// location is the *tableLocation from the last call of locateTable, and peers is the []*database of the last call of Links.
 	// Either may be unset. Each atomic.Pointer here adds eight functions to a program.
@@ -173,6 +171,8 @@ type database struct {
 	mu sync.Mutex
 	// commitDone is closed when the Commit in progress ends. It is nil if there is none.
 	commitDone chan struct{}
+	// recentCommits has the last commits of this process, oldest first.
+	recentCommits []acknowledgedCommit
 }
 
 // safeNamePattern matches names that need no escaping in a statement.

@@ -10,8 +10,9 @@ import (
 // A tableCommit is the share of one sink in a commit. It lasts across the commit's attempts.
 type tableCommit struct {
 	*database
-	chunks     []chunk // not known to be committed
-	quarantine rejection.Quarantine
+	chunks      []chunk // not known to be committed
+	laterChunks []chunk // left for later transactions; see runInParts
+	quarantine  rejection.Quarantine
 	// isRepeated is set if a chunk was already committed. Another Commit may look up its token again, so old tokens must stay.
 	isRepeated bool
 
@@ -156,6 +157,11 @@ func (t *tableCommit) send(ctx context.Context, tx *sql.Tx, changes []rowChange,
 }
 
 func (t *tableCommit) add(ctx context.Context, b *upsertBatch, c *rowChange) error {
+	if check := t.upserter.checkRow; check != nil && !c.isHeld && !c.deletes() {
+		if err := check(ctx, c.value); err != nil {
+			return err
+		}
+	}
 	owners := &t.upserter.owners
 	affectsOwner := t.tracksOwners() && c.role != stepWrite
 	switch {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/internal/dbcatalog"
 )
 
@@ -109,24 +108,3 @@ func removeOldCommitTokens(ctx context.Context, tx *sql.Tx, name string, before 
 
 // formatSortableTime formats a time so that it is readable and sorts as text.
 func formatSortableTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-// An acknowledgedCommit is a commit that the database has confirmed.
-type acknowledgedCommit struct {
-	token string
-	at    time.Time
-}
-
-// warnIfLost warns if the database no longer has an earlier commit, which may be nil. Failing would not help, because
-// the rows have left the checkpoint.
-func warnIfLost(ctx context.Context, tx *sql.Tx, name string, c *acknowledgedCommit) (isLost bool, err error) {
-	if c == nil || time.Since(c.at) > tokenRetention-cleanupInterval { // another worker may have removed the token
-		return false, nil
-	}
-	at, err := lookUpCommitTime(ctx, tx, c.token)
-	if err != nil || at != "" {
-		return false, err
-	}
-	warncode.CommitLost.Report(ctx, name, c.token).Warn("sqlio: the database has lost a commit, as after a failover to an asynchronous replica, so the table may lack rows",
-		"sink", name, "committed", formatSortableTime(c.at), "to do", "if the sink upserts, restore an earlier savepoint into a new state directory with -restore")
-	return true, nil
-}

@@ -3,30 +3,55 @@ package sqlio
 import (
 	"context"
 	"database/sql"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/io/internal/logtest"
 	"github.com/millrace/millrace/model/sink"
 )
 
-func TestACommitThatTheDatabaseLostIsLogged(t *testing.T) {
-	log := logtest.Capture(t)
+func linesSink(db *sql.DB) sink.Sink[string] {
+	return Sink(db, "lines", func(ctx context.Context, tx *sql.Tx, lines []string) error { return insert(ctx, tx, lines[0]) }, WriteOptions{})
+}
+
+func TestALostCommitStopsTheSinkUntilItIsAccepted(t *testing.T) {
 	f := &fakeDatabase{versions: mysqlAnswers, most: 1}
-	s := Sink(open(t, f), "lines", func(ctx context.Context, tx *sql.Tx, lines []string) error { return insert(ctx, tx, lines[0]) }, WriteOptions{})
-	commit := func(line string) {
-		if err := s.Commit(t.Context(), prepareCommittables(t, s, line)); err != nil {
+	db := open(t, f)
+	s := linesSink(db)
+	commit := func(output []sink.Committable) {
+		t.Helper()
+		if err := s.Commit(t.Context(), output); err != nil {
 			t.Fatal(err)
 		}
 	}
-	commit("a")
+	commit(prepareCommittables(t, s, "a"))
 	replica := f.saved.clone()
-	commit("b")
-	log.Want("")
+	b := prepareCommittables(t, s, "b")
+	commit(b)
+
+	// A restart repeats the commit of its checkpoint, which repairs that loss.
+	f.saved = *replica.clone()
+	commit(b)
 
 	f.saved = *replica
-	commit("c")
-	commit("d")
-	log.Want("code=commit-lost")
+	c := prepareCommittables(t, s, "c")
+	var remedy string
+	for _, process := range []sink.Sink[string]{s, s, linesSink(db)} {
+		err := process.Commit(t.Context(), c)
+		if err == nil || !strings.Contains(err.Error(), "has lost a commit") {
+			t.Fatalf("got the error %v", err)
+		}
+		remedy = regexp.MustCompile(`DELETE .*`).FindString(err.Error())
+	}
+	if _, err := db.Exec(remedy); err != nil {
+		t.Fatal(err)
+	}
+	commit(c)
+	if want := []string{"a", "c"}; !slices.Equal(f.saved.lines, want) {
+		t.Errorf("got %v, want %v", f.saved.lines, want)
+	}
 }
 
 func TestAResumedSinkLogsNothing(t *testing.T) {

@@ -32,7 +32,7 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 			return t.wrap(err)
 		}
 		// The previous commit is read before the transaction, whose snapshot must include it.
-		w := &tableWriter{tableCommit: t, x: x, span: maxChunkRows, previous: t.lastCommit.Load(), newKeys: grouping.New(maxEventBytes, c.tempDir)}
+		w := &tableWriter{tableCommit: t, x: x, span: maxChunkRows, previous: t.previousToken(), newKeys: grouping.New(maxEventBytes, c.tempDir)}
 		defer w.newKeys.Close()
 		x.writers = append(x.writers, w)
 	}
@@ -49,6 +49,9 @@ func (c *commit) attempt(ctx context.Context, s strategy) error {
 	defer tx.Rollback() // no-op after Commit
 	x.tx = tx
 
+	if err := x.checkLostCommits(ctx); err != nil {
+		return err
+	}
 	if err := x.readPlans(ctx); err != nil {
 		return err
 	}
@@ -134,13 +137,6 @@ func runPhases(ctx context.Context, writers []*tableWriter, phases ...func(*tabl
 // insertTokens inserts the commit tokens with the value commitInProgress. It fails if another attempt has committed one.
 func (w *tableWriter) insertTokens(ctx context.Context) error {
 	tx := w.x.tx
-	isLost, err := warnIfLost(ctx, tx, w.name, w.previous)
-	if err != nil {
-		return err
-	}
-	if isLost {
-		w.lastCommit.CompareAndSwap(w.previous, nil)
-	}
 	for _, c := range w.chunks {
 		if err := insertCommitToken(ctx, tx, w.name, c.token(), commitInProgress); err != nil {
 			return err
@@ -175,7 +171,7 @@ func (w *tableWriter) markTokens(ctx context.Context) error {
 func (w *tableWriter) recordCommit() {
 	now := time.Now()
 	if len(w.chunks) > 0 {
-		w.lastCommit.Store(&acknowledgedCommit{w.chunks[len(w.chunks)-1].token(), now})
+		w.rememberCommit(acknowledgedCommit{w.chunks[len(w.chunks)-1].token(), now})
 	}
 	if w.cleansUp {
 		w.lastCleanup.Store(now.UnixNano())

@@ -118,8 +118,9 @@ type upserter struct {
 	arrivals   atomic.Uint64 // the number of rows that were written
 	dialect    atomic.Value  // unset until it has been detected
 
-	createStatement string                      // see [Target.CreateStatement]
-	checkPending    func(context.Context) error // see [Target.Check]
+	createStatement string                                     // see [Target.CreateStatement]
+	checkPending    func(context.Context) error                // see [Target.Check]
+	checkRow        func(ctx context.Context, value any) error // see [Target.CheckRow]; may be nil
 	isChecked       atomic.Bool
 	// changesKeys is set once the table has had a new key in another form; see checkOverwrites.
 	changesKeys atomic.Bool

@@ -34,7 +34,7 @@ func Connector() streamsql.Option {
 		s.Connectors["database"] = &script.Connector{
 			Name: "database", Infer: infer, StoresSchema: true, Read: read, Reload: reload, Write: write, StoresByKey: true, OmitsColumns: true, GeneratesKeys: true, Secrets: []string{"url"},
 			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay", "poll_skip_nulls",
-				"assume_static", "assume_no_deletes", "assume_short_transactions", "lookup_every", "lookup_max_rows", "ownership"),
+				"assume_static", "assume_no_deletes", "assume_short_transactions", "lookup_every", "lookup_max_rows", "ownership", "allow_ambiguous_times"),
 		}
 	}
 }

@@ -4,10 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/internal/sql/script"
-	"github.com/millrace/millrace/internal/util/usercode"
-	"github.com/millrace/millrace/internal/warncode"
-	"github.com/millrace/millrace/io/tables/internal/service"
+	"github.com/millrace/millrace/transforms"
 )
 
 // This file handles a pending row that has a column which the sink no longer writes, and lacks one that it does. A rename
@@ -23,18 +20,19 @@ func missingColumn(names []string, cells []cell) string {
 	return ""
 }
 
-// renameHandler returns the function to call for such a row. It fails the commit if nothing would ever correct the row.
-func renameHandler(t *script.Table, out script.Output) func(stored, missing string) {
-	if out.Updating {
-		ctx := service.LogContext(out.Rows.Pipeline())
-		warnings := &service.Warnings{Table: t.Name}
-		return func(stored, missing string) {
-			warnings.Warn(ctx, warncode.ValueMissing, missing, "a row from before an edit has column "+stored+" instead, so this column is NULL until the row is rebuilt or changes",
-				"nothing, if the result is computed from tables")
-		}
+// checkRenamed rejects such a row. The sink writes the columns with the given names, whose indexes are in positions.
+func checkRenamed(table string, names []string, positions map[string]int, cells []cell) error {
+	i := slices.IndexFunc(cells, func(c cell) bool {
+		_, isWritten := positions[c.Column]
+		return !isWritten
+	})
+	if i < 0 {
+		return nil
 	}
-	return func(stored, missing string) {
-		panic(usercode.Failure{Err: fmt.Errorf("a pending row has column %s, which table %s no longer writes, and would have NULL in column %s; "+
-			"give the database's table a column %[1]s again, run the former script until it has written its rows, and stop it before the migration", stored, t.Name, missing)})
+	missing := missingColumn(names, cells)
+	if missing == "" {
+		return nil
 	}
+	return transforms.Permanent(fmt.Errorf("a pending row has column %s, which table %s no longer writes, and would have NULL in column %s; "+
+		"give the database's table a column %[1]s again, run the former script until it has written its rows, and stop it before the migration", cells[i].Column, table, missing))
 }

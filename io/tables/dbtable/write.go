@@ -1,6 +1,7 @@
 package dbtable
 
 import (
+	"context"
 	"database/sql/driver"
 	"slices"
 	"strings"
@@ -40,10 +41,7 @@ func write(t *script.Table, out script.Output) error {
 	}, model.Name(out.Name+"/records"), func(d *model.Definition) { d.Traits.OneRow = out.HasUniqueKeys })
 	driverName := t.Required("driver")
 	db := open(t)
-	ctx := service.LogContext(out.Rows.Pipeline())
-	listColumns := catalogOf(t, db).columns
 	var names []string
-	var clocks []localClock
 	var types []value.Type
 	positions := map[string]int{}
 	for _, c := range t.Columns {
@@ -51,10 +49,8 @@ func write(t *script.Table, out script.Output) error {
 			positions[c.Name] = len(names)
 			names = append(names, c.Name)
 			types = append(types, c.Type)
-			clocks = append(clocks, newLocalClock(ctx, t.Zone, t.Name, c.Name, listColumns))
 		}
 	}
-	onRename := renameHandler(t, out)
 	target := sqlio.Target[row]{Table: t.Text("table", t.Name), Columns: names, Key: service.KeyNames(t), Values: func(r row) []driver.Value {
 		values := make([]driver.Value, len(names))
 		for i, c := range r.Value {
@@ -63,9 +59,7 @@ func write(t *script.Table, out script.Output) error {
 				i, isWritten = positions[c.Column]
 			}
 			if isWritten {
-				values[i] = parameter(types[i], c.Text, driverName, clocks[i])
-			} else if missing := missingColumn(names, r.Value); missing != "" {
-				onRename(c.Column, missing)
+				values[i] = parameter(types[i], c.Text, driverName, t.Zone)
 			}
 		}
 		return values
@@ -74,6 +68,15 @@ func write(t *script.Table, out script.Output) error {
 	target.Database = identifyDatabase(t.Required("url"))
 	target.CreateStatement = createStatement(driverName, target.Table, t.Columns, target.Key)
 	target.Check = writtenTypeCheck(t, out, db)
+	localTimes := localTimeColumns(t, driverName, catalogOf(t, db).columns)
+	target.CheckRow = func(ctx context.Context, r row) error {
+		for _, column := range localTimes {
+			if err := column.check(ctx, r.Value); err != nil {
+				return err
+			}
+		}
+		return checkRenamed(t.Name, names, positions, r.Value)
+	}
 	name := service.StorageName(t)
 	switch {
 	case out.Updating:
@@ -103,8 +106,8 @@ func ownershipOf(t *script.Table, out script.Output) sqlio.Ownership {
 }
 
 // parameter converts the text of a cell. Databases parse the types that drivers lack, such as decimals, without loss.
-// A column without an offset is read in the clock's zone, so it must be written in that zone.
-func parameter(t value.Type, text, driverName string, clock localClock) driver.Value {
+// A column without an offset is read in the given zone, so it must be written in that zone.
+func parameter(t value.Type, text, driverName string, zone *time.Location) driver.Value {
 	if t.Subtype == value.Bytea {
 		if v, err := value.ParseInput(t, text, time.UTC); err == nil {
 			return v.Bytes()
@@ -123,10 +126,10 @@ func parameter(t value.Type, text, driverName string, clock localClock) driver.V
 	case t.Kind != value.TimestampTZ:
 		return v.N
 	case strings.Contains(driverName, "mysql"): // the driver would convert a time to its own zone
-		return clock.timeOf(v.N).Format("2006-01-02 15:04:05.999999")
+		return time.UnixMicro(v.N).In(zone).Format("2006-01-02 15:04:05.999999")
 	case strings.Contains(driverName, "sqlite"): // the stored text has the offset, and is compared as text
 		return time.UnixMicro(v.N).UTC()
 	default:
-		return clock.timeOf(v.N)
+		return time.UnixMicro(v.N).In(zone)
 	}
 }

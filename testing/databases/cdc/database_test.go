@@ -96,7 +96,8 @@ func (d database) ofSlot(expression string) int64 {
 	return d.int("SELECT (" + expression + ")::bigint FROM pg_replication_slots WHERE database = current_database()")
 }
 
-func (d database) confirmed() int64 { return d.ofSlot("confirmed_flush_lsn - '0/0'") }
+// confirmed returns the checkpoint's LSN, which is one more than the odd LSN that a reader confirms.
+func (d database) confirmed() int64 { return (d.ofSlot("confirmed_flush_lsn - '0/0'") + 1) &^ 1 }
 
 func (d database) dropSlot() {
 	eventually(d.t, "the slot is dropped", func() bool {

@@ -42,12 +42,12 @@ var migrations = []migration{
 		ALTER TABLE items RENAME TO old; ALTER TABLE fresh RENAME TO items; DROP TABLE old; ALTER INDEX fresh_pkey RENAME TO items_pkey`,
 		errors: []string{"the table was recreated", "does not publish all changes"}},
 
-	// Changes can only warn about the following migrations.
+	// The following migrations leave few traces in the catalog.
 	{sql: "ALTER TABLE items ALTER whole TYPE numeric USING whole::numeric % 1000 * 100",
-		requires: func(e *experiment) bool { return e.storesTable() && !slices.Contains(e.key, "whole") }},
+		errors: []string{alteredError}, requires: func(e *experiment) bool { return !slices.Contains(e.key, "whole") }},
 	{sql: `ALTER PUBLICATION @ SET (publish = 'insert'); DELETE FROM items WHERE ok; UPDATE items SET counts = '{"hidden":1}';
 		ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate'); ALTER PUBLICATION @ OWNER TO pg_monitor`,
-		requires: func(e *experiment) bool { return e.storesTable() && !e.publishesAllTables }},
+		errors: []string{"were set again"}, requires: func(e *experiment) bool { return !e.publishesAllTables }},
 	{sql: "ALTER TABLE items SET UNLOGGED; INSERT INTO items ($columns) VALUES $row ON CONFLICT DO NOTHING; UPDATE items SET words = '{ok,ok,ok}'; ALTER TABLE items SET LOGGED",
-		then: "VACUUM FULL items", requires: func(e *experiment) bool { return e.publishesAllTables }},
+		then: "VACUUM FULL items", errors: []string{"SET UNLOGGED"}, requires: func(e *experiment) bool { return e.publishesAllTables }},
 }

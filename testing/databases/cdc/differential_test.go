@@ -215,6 +215,9 @@ func (e *experiment) apply(m migration) {
 		return
 	}
 	e.allowed, e.redefined, e.rewritten = append(e.allowed, m.errors...), e.redefined || m.redefines, e.rewritten || m.rewrites
+	if m.rewrites && strings.HasPrefix(m.sql, "ALTER") { // the publication may not name the table or its partitions
+		e.allowed = append(e.allowed, "ALTER TABLE has rewritten")
+	}
 	if e.redefined && e.rewritten {
 		e.allowed = append(e.allowed, alteredError)
 	}

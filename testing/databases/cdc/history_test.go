@@ -61,6 +61,80 @@ func TestRestoredServer(t *testing.T) {
 	}
 }
 
+// passLastCommit makes the slot confirm a later LSN than the table's last change, and the reader a still later one.
+func passLastCommit(d database, c *consumer[item]) {
+	d.exec(writeOtherWAL)
+	c.take(all)
+	c.restart()
+	c.acknowledge(c.Position())
+	d.exec("CHECKPOINT", writeOtherWAL) // saves the slot
+	c.take(all)
+	c.restart()
+}
+
+func TestAnOrdinaryRestartIsVerified(t *testing.T) {
+	for _, how := range []string{"start", "kill"} {
+		d := newDatabase(t, items, two)
+		c := consume[item](d)
+		c.take(all)
+		c.restart()
+		control(t, how) // before any change
+		d.exec(updateFirst)
+		c.expect("update {1 1 a}")
+
+		passLastCommit(d, c)
+		control(t, how)
+		d.exec(updateFirst)
+		c.expect("update {1 2 a}")
+		must(t, c.Close())
+	}
+}
+
+// restoreWithNewSlot restores a backup as if it had no slots. The new slot is after the lost change, and before the checkpoint.
+func (d database) restoreWithNewSlot(t *testing.T) {
+	control(t, "restore")
+	d.dropSlot()
+	d.exec("SELECT pg_logical_emit_message(true, 'other', repeat('x', 500000))", "SELECT pg_create_logical_replication_slot('"+d.Slot+"', 'pgoutput')",
+		writeOtherWAL, writeOtherWAL, writeOtherWAL)
+}
+
+func TestARestoredServerWithANewSlotFailsChanges(t *testing.T) {
+	d := newDatabase(t, items, two)
+	c := consume[item](d)
+	c.take(all)
+	c.restart()
+	control(t, "backup")
+	d.exec(updateFirst)
+	passLastCommit(d, c)
+	d.restoreWithNewSlot(t)
+	c.accept(&d.Options, "as after a restore from a backup")
+	c.expect()
+}
+
+func TestARestoredServerWithANewSlotIsReadAgain(t *testing.T) {
+	forEachSlotKind(t, "", func(t *testing.T, j *itemJob) {
+		j.stop()
+		control(t, "backup")
+		j.exec(editRows, writeOtherWAL, "CREATE TABLE flushed ()")
+		end := j.int("SELECT pg_current_wal_flush_lsn() - '0/0'")
+		j.start()
+		j.expect(editedRows...)
+		eventually(t, "the slot has passed the changes", func() bool {
+			_, err := j.job.Checkpoint(ctx, "")
+			must(t, err)
+			return j.confirmed() >= end
+		})
+		j.stop()
+		j.restoreWithNewSlot(t)
+		j.start()
+		j.expect("1=0", "2=0", "3 deleted")
+		if !j.log.has("its slot does not show") {
+			t.Error("the reread had another cause")
+		}
+		j.expectStreaming()
+	})
+}
+
 func TestPositionWithoutOptionalFields(t *testing.T) {
 	d := newDatabase(t, items, two)
 	c := consume[item](d)

@@ -98,7 +98,7 @@ var counting = killtest.Program{Name: "versions", Outputs: []string{"out*"}, Run
 		case <-time.After(500 * time.Millisecond):
 			// The replication slot advances past the writer's last LSN only after a checkpoint includes that LSN.
 			if end, err := os.ReadFile(filepath.Join(dir, "end")); err == nil {
-				if n, _ := queryInt(o.URL, "SELECT count(*) FROM pg_replication_slots WHERE database = current_database() AND confirmed_flush_lsn - '0/0' >= "+string(end)); n > 0 {
+				if n, _ := queryInt(o.URL, "SELECT count(*) FROM pg_replication_slots WHERE database = current_database() AND confirmed_flush_lsn - '0/0' + 1 >= "+string(end)); n > 0 {
 					job.Stop()
 				}
 			}

@@ -14,10 +14,22 @@ import (
 
 const alteredError = "rows that were already read may be stale"
 
+// accept follows the advice of an error for an event that was harmless.
+func (c *consumer[T]) accept(o *pgio.Options, want string) {
+	c.t.Helper()
+	_, err := c.read(all)
+	wantError(c.t, err, want)
+	c.acceptError(o, err)
+}
+
 // acceptMigration follows the advice of an error for a migration that kept every value.
 func (c *consumer[T]) acceptMigration(o *pgio.Options, err error) {
 	c.t.Helper()
 	wantError(c.t, err, alteredError)
+	c.acceptError(o, err)
+}
+
+func (c *consumer[T]) acceptError(o *pgio.Options, err error) {
 	o.AcceptMigrations += " " + regexp.MustCompile(`add "(\w+)" to Options.AcceptMigrations`).FindStringSubmatch(err.Error())[1]
 	c.src = pgio.NewSource[T](*o)
 	c.restart()
@@ -36,7 +48,7 @@ func TestValuesAlteredByDDLFailTheJob(t *testing.T) {
 	c.take(all)
 	for _, step := range []struct{ sql, column string }{
 		{"ALTER TABLE items ALTER n TYPE int USING n * 100", "n"},
-		{"ALTER TABLE items ALTER n TYPE bigint", ""},
+		{"ALTER TABLE items ALTER n TYPE bigint", "n"},
 		{"ALTER TABLE items ALTER n TYPE int USING n * 100", "n"}, // the earlier ID does not apply
 		{"ALTER TABLE items ALTER other TYPE bigint, ADD more float8 DEFAULT random()", ""},
 		{"ALTER TABLE items ALTER note TYPE varchar(9)", ""},
@@ -70,6 +82,39 @@ func TestValuesAlteredByDDLFailTheJob(t *testing.T) {
 	must(t, c.Close())
 	if got := consume[row](d).take(all); len(got) != 1 || *got[0].Row.N != 8 || got[0].Row.Mood[0] != "fine" {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestARenamedColumnDoesNotMakeItsFieldNil(t *testing.T) {
+	type row struct {
+		ID int
+		N  *int
+	}
+	type tagged struct {
+		ID int
+		N  *int `db:"amount"`
+	}
+	const rename = "ALTER TABLE items RENAME n TO amount; UPDATE items SET amount = 5 WHERE id = 1"
+	for want, sql := range map[string]string{`tag the field db:"amount"`: rename, "as after a rename": rename + "; ALTER TABLE items RENAME amount TO n"} {
+		d := newDatabase(t, items, two)
+		c := consume[row](d)
+		c.take(all)
+		before := c.Position()
+		d.exec(sql)
+		c.accept(&d.Options, want)
+		c.expect("update {1 <nil>}")
+		must(t, c.Close())
+		if sql != rename {
+			continue
+		}
+
+		d.AcceptMigrations = ""
+		edited := &consumer[tagged]{t: t, src: pgio.NewSource[tagged](d.Options)}
+		edited.open(before)
+		if got := edited.take(all); len(got) != 1 || *got[0].Row.N != 5 {
+			t.Errorf("got %v", got)
+		}
+		must(t, edited.Close())
 	}
 }
 

@@ -55,8 +55,11 @@ func TestTemporaryGapInPublishingIsNoticed(t *testing.T) {
 		"membership": {13, "TABLE items", "added again", []string{"ALTER PUBLICATION @ DROP TABLE items", remove, "ALTER PUBLICATION @ ADD TABLE items"}},
 		"publish": {13, "TABLE items", "were set again", []string{"ALTER PUBLICATION @ SET (publish = 'insert')", remove,
 			"ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate')"}},
-		"recreated":  {13, "ALL TABLES", "added again", []string{"DROP PUBLICATION @", "CREATE PUBLICATION @ FOR ALL TABLES"}},
-		"row filter": {15, "TABLE items", "added again", []string{"ALTER PUBLICATION @ SET TABLE items WHERE (id > 1)", remove, "ALTER PUBLICATION @ SET TABLE items"}},
+		"publish and owner": {13, "TABLE items", "were set again", []string{"ALTER PUBLICATION @ SET (publish = 'insert')", remove,
+			"ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate')", "ALTER PUBLICATION @ OWNER TO pg_monitor"}},
+		"unlogged and emptied": {13, "ALL TABLES", "SET UNLOGGED", []string{"ALTER TABLE items SET UNLOGGED", "TRUNCATE items", "ALTER TABLE items SET LOGGED"}},
+		"recreated":            {13, "ALL TABLES", "added again", []string{"DROP PUBLICATION @", "CREATE PUBLICATION @ FOR ALL TABLES"}},
+		"row filter":           {15, "TABLE items", "added again", []string{"ALTER PUBLICATION @ SET TABLE items WHERE (id > 1)", remove, "ALTER PUBLICATION @ SET TABLE items"}},
 		"schema": {15, "TABLES IN SCHEMA public", "added again", []string{"CREATE SCHEMA away; ALTER TABLE items SET SCHEMA away", "DELETE FROM away.items",
 			"ALTER TABLE away.items SET SCHEMA public"}},
 		"unlogged": {13, "ALL TABLES", "SET UNLOGGED", []string{"ALTER TABLE items SET UNLOGGED", remove, "ALTER TABLE items SET LOGGED"}},
@@ -106,10 +109,10 @@ func TestMaintenanceDoesNotStopTheReader(t *testing.T) {
 		c := consume[item](d)
 		c.take(all)
 		statements := []string{"VACUUM FULL", "VACUUM FREEZE", "CLUSTER items USING items_pkey", "REINDEX TABLE items", "GRANT SELECT ON items TO PUBLIC",
-			"ALTER TABLE items ADD noise float8 DEFAULT random()", "ALTER TABLE items ALTER n TYPE bigint", "TRUNCATE items; " + two, "TRUNCATE items; " + two + "; GRANT INSERT ON items TO PUBLIC",
+			"TRUNCATE items; " + two, "TRUNCATE items; " + two + "; GRANT INSERT ON items TO PUBLIC",
 			"ALTER PUBLICATION @ OWNER TO CURRENT_USER"}
 		if publication == "TABLE items" {
-			statements = append(statements, "ALTER PUBLICATION @ ADD TABLE other", "ALTER PUBLICATION @ SET TABLE items", "ALTER PUBLICATION @ OWNER TO pg_monitor")
+			statements = append(statements, "ALTER TABLE items ADD noise float8 DEFAULT random()", "ALTER PUBLICATION @ ADD TABLE other", "ALTER PUBLICATION @ SET TABLE items", "ALTER PUBLICATION @ OWNER TO pg_monitor")
 		}
 		for _, sql := range statements {
 			d.exec(strings.ReplaceAll(sql, "@", d.Slot), "UPDATE items SET n = n + 1 WHERE id = 2")
@@ -117,6 +120,27 @@ func TestMaintenanceDoesNotStopTheReader(t *testing.T) {
 				t.Fatalf("publication for %s, after %s: got %v, %v", publication, sql, changes, err)
 			}
 		}
+	}
+}
+
+func TestAnEventThatCouldHideAGapCanBeAccepted(t *testing.T) {
+	for _, table := range []string{items, partitionedItems} {
+		d := newDatabase(t, table, two)
+		d.publish("ALL TABLES")
+		c := consume[item](d)
+		c.take(all)
+		d.exec("VACUUM FULL items", "ALTER PUBLICATION "+d.Slot+" SET (publish = 'insert, update, delete, truncate')")
+		c.expect()
+
+		c.restart()
+		d.exec("ALTER TABLE items ADD noise float8 DEFAULT random()", updateFirst)
+		c.accept(&d.Options, "If it was never unlogged")
+		c.expect("update {1 1 a}")
+
+		c.restart()
+		d.exec("ALTER PUBLICATION "+d.Slot+" RENAME TO away; ALTER PUBLICATION away RENAME TO "+d.Slot, updateFirst)
+		c.accept(&d.Options, "If its publish option was never restricted")
+		c.expect("update {1 2 a}")
 	}
 }
 

@@ -186,6 +186,23 @@ func TestAColumnWithoutAnOffsetHasTheTimeZoneOfTheScript(t *testing.T) {
 	})
 }
 
+func TestAnAmbiguousLocalTimeStopsTheJobUntilItIsSettled(t *testing.T) {
+	for _, option := range []string{", allow_ambiguous_times = true", ""} {
+		d, dir := newPostgres(t), t.TempDir()
+		orders := d.createOrders()
+		d.exec("CREATE TABLE times (id int PRIMARY KEY, at timestamp)")
+		script := func(options string) string {
+			return "SET timezone = 'Europe/Berlin';" + orders + d.table("times", "id int PRIMARY KEY, at timestamptz", options) +
+				"INSERT INTO times SELECT id, '2026-10-25 00:30:00Z'::timestamptz FROM orders"
+		}
+		sqljob.Serve(t, script(""), dir).Fails("2026-10-25 02:30:00 occurs twice", "allow_ambiguous_times = true")
+		if option == "" {
+			d.exec("ALTER TABLE times ALTER at TYPE timestamptz")
+		}
+		runUntil(t, script(option), dir, "3", d.text("SELECT count(at) FROM times"))
+	}
+}
+
 func TestInsertWritesOnlyTheListedColumns(t *testing.T) {
 	onEachDatabase(t, func(t *testing.T, d *database) {
 		d.exec("CREATE TABLE s (shop int PRIMARY KEY, note varchar(9) NOT NULL DEFAULT 'new', cents int)", "INSERT INTO s VALUES (1, 'kept', 5), (2, 'too', 5)")

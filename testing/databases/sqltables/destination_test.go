@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,6 +66,21 @@ func TestANewStateDirectoryStopsAtStaleRowsUntilTheyAreDeleted(t *testing.T) {
 
 		runUntilLogged(t, orders+d.totals(exclusive)+sumsByShop, dir, sameKeys)
 		sqljob.Equal(t, totals(), "a21")
+	})
+}
+
+func TestALostCommitStopsTheJobUntilTheMirrorIsRebuilt(t *testing.T) {
+	onEachDatabase(t, func(t *testing.T, d *database) {
+		script := d.createOrders() + d.totals("") + sumsByShop
+		dir, totals := t.TempDir(), d.rowsOf("totals")
+		job := sqljob.Serve(t, script, dir)
+		job.Await("a21 b3", totals)
+		d.exec("UPDATE totals SET n = 1 WHERE shop = 'a'", "DELETE FROM millrace_commits", "UPDATE orders SET n = 4, version = 4 WHERE id = 3")
+		job.Fails("has lost a commit", "-rebuild")
+
+		output := sqljob.Serve(t, script, dir).Fails("has lost a commit").Output()
+		d.exec(regexp.MustCompile(`DELETE FROM millrace_commits WHERE token = '[^']+'`).FindString(output))
+		runUntil(t, script, dir, "a21 b4", totals, "-rebuild", "totals")
 	})
 }
 

@@ -261,23 +261,24 @@ func (h *history) followAdvice(output string) {
 	}
 }
 
-var pendingRow = regexp.MustCompile(`a pending row has column (\w+), which table priced no longer writes, and would have NULL in column (\w+)`)
+var pendingRow = regexp.MustCompile(`a pending row has column (\w+), which table (\w+) no longer writes, and would have NULL in column (\w+)`)
 
-// writePendingRows undoes a rename in the append-only sink until the job has written its rows.
+// writePendingRows undoes a rename in a sink until the job has written its rows.
 func (h *history) writePendingRows(match []string) {
-	priced := h.tables[len(h.tables)-1]
+	former, name, current := match[1], match[2], match[3]
+	sink := h.tables[slices.IndexFunc(h.tables, func(t *changingTable) bool { return t.name == name })]
 	rename := func(from, to string) {
-		h.logAndExec(fmt.Sprintf("ALTER TABLE priced RENAME %s TO %s", from, to))
-		i := slices.IndexFunc(priced.server.columns, func(c numberColumn) bool { return c.name == from })
-		priced.server.columns[i].name = to
-		priced.server.used = to
-		priced.followServer()
+		h.logAndExec(fmt.Sprintf("ALTER TABLE %s RENAME %s TO %s", name, from, to))
+		i := slices.IndexFunc(sink.server.columns, func(c numberColumn) bool { return c.name == from })
+		sink.server.columns[i].name = to
+		sink.server.used = to
+		sink.followServer()
 		h.isEdited = true
 	}
-	rename(match[2], match[1])
+	rename(current, former)
 	h.settle()
 	h.stop()
-	rename(match[1], match[2])
+	rename(former, current)
 }
 
 // losesSales reports whether an error refuses to drop the rows that a join has stored of the stream.

@@ -118,3 +118,19 @@ func TestAPendingRowDoesNotLoseARenamedColumn(t *testing.T) {
 	d.exec("ALTER TABLE result RENAME v TO item", "INSERT INTO sales DEFAULT VALUES")
 	runUntil(t, script, dir, "3", d.text("SELECT count(item) FROM result"))
 }
+
+func TestAPendingUpdateDoesNotLoseARenamedColumn(t *testing.T) {
+	d, dir := newPostgres(t), t.TempDir()
+	orders := d.createOrders()
+	job := sqljob.Serve(t, orders+d.totals("")+sumsByShop, dir, "-restart=none")
+	job.Await("a21 b3", d.rowsOf("totals"))
+	d.exec("ALTER TABLE totals RENAME n TO total", "UPDATE orders SET n = 4, version = 4 WHERE id = 3")
+	job.Fails()
+	edited := orders + d.table("totals", "shop text PRIMARY KEY, total int", "") + sumsByShop
+	sqljob.Serve(t, edited, dir, "-restart=none").Fails("a pending row has column n", "NULL in column total")
+
+	d.exec("ALTER TABLE totals RENAME total TO n")
+	runUntil(t, orders+d.totals("")+sumsByShop, dir, "a21 b4", d.rowsOf("totals"))
+	d.exec("ALTER TABLE totals RENAME n TO total", "UPDATE orders SET n = 5, version = 5 WHERE id = 3")
+	runUntil(t, edited, dir, "a21 b5", d.text("SELECT concat(shop, total) FROM totals ORDER BY 1"))
+}

@@ -229,7 +229,8 @@ func TestTablesKeepTheirOwnSlotsUntilTheyAreMoved(t *testing.T) {
 		return job.Output()
 	}
 	run(", share_slot = false")
-	sqljob.Contains(t, run(""), "the table keeps its own replication slot", "add share_slot = true")
+	sqljob.Serve(t, script("")+insertSums, dir).Fails("has a replication slot of its own", "add share_slot = true", "add share_slot = false")
+	sqljob.Lacks(t, run(", share_slot = false"), "WARN")
 	sqljob.Equal(t, d.slots(), "millrace_checking millrace_savings")
 
 	const drop = "SELECT pg_drop_replication_slot('millrace_savings')"

@@ -44,7 +44,7 @@ var migrations = []migration{
 
 	// The following migrations leave few traces in the catalog.
 	{sql: "ALTER TABLE items ALTER whole TYPE numeric USING whole::numeric % 1000 * 100",
-		errors: []string{alteredError}, requires: func(e *experiment) bool { return !slices.Contains(e.key, "whole") }},
+		redefines: true, rewrites: true, requires: func(e *experiment) bool { return !slices.Contains(e.key, "whole") }},
 	{sql: `ALTER PUBLICATION @ SET (publish = 'insert'); DELETE FROM items WHERE ok; UPDATE items SET counts = '{"hidden":1}';
 		ALTER PUBLICATION @ SET (publish = 'insert, update, delete, truncate'); ALTER PUBLICATION @ OWNER TO pg_monitor`,
 		errors: []string{"were set again"}, requires: func(e *experiment) bool { return !e.publishesAllTables }},

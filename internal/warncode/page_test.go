@@ -28,7 +28,7 @@ func TestThePageListsAllCodes(t *testing.T) {
 	var want strings.Builder
 	want.WriteString(introduction)
 	for _, section := range []struct{ effect, title string }{
-		{datawarning.Lost, "Lost"}, {datawarning.Changed, "Changed"}, {datawarning.HeldBack, "Held back"}, {datawarning.AtRisk, "At risk"},
+		{datawarning.Lost, "Lost"}, {datawarning.HeldBack, "Held back"}, {datawarning.AtRisk, "At risk"},
 	} {
 		fmt.Fprintf(&want, "\n## %s\n\n| code | cause | remedy |\n|---|---|---|\n", section.title)
 		for _, d := range datawarning.Definitions() {

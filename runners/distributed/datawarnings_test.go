@@ -28,7 +28,7 @@ func TestADataWarningOutlivesARestartOnFlink(t *testing.T) {
 	}
 	j := &job{runner: r, plan: planned, isFlink: true, flinkREST: &flinkClient{}, startedAt: time.Now(), progress: newJobProgress(r, planned)}
 
-	const name = "warning.commit.lost"
+	const name = "warning.output.lost"
 	for _, values := range []metricValues{
 		{name: {"a": 2, "b": 1}},
 		{name: {"a": 2, "b": 1}},
@@ -38,7 +38,7 @@ func TestADataWarningOutlivesARestartOnFlink(t *testing.T) {
 	} {
 		j.progress.update(j.startedAt, values)
 		j.progress.analyze(j.startedAt, j.Report())
-		if f := j.Report().Findings; len(f) != 1 || f[0].Kind != runners.DataWarning || f[0].What != "Rows are lost: commit-lost" {
+		if f := j.Report().Findings; len(f) != 1 || f[0].Kind != runners.DataWarning || f[0].What != "Rows are lost: output-lost" {
 			t.Fatalf("with the metrics %v, the diagnostics are %+v", values, f)
 		}
 	}
@@ -81,7 +81,7 @@ type lossyLedger struct {
 
 func (l lossyLedger) Commit(ctx context.Context, list []sink.Committable) error {
 	if l.isArmed.Swap(false) {
-		warncode.CommitLost.Report(ctx)
+		warncode.OutputLost.Report(ctx)
 	}
 	return l.ledger.Commit(ctx, list)
 }
@@ -99,7 +99,7 @@ func TestALossIsShownAfterASavepoint(t *testing.T) {
 		lines := transforms.TryMap(numbers(&p, &input), func(ctx context.Context, row model.KV[string, int]) (string, error) {
 			if losesRows {
 				warncode.RowSkipped.Report(ctx)
-				warncode.ValueChanged.Report(ctx)
+				warncode.MessagesAtRisk.Report(ctx)
 			}
 			return row.String(), nil
 		})
@@ -141,10 +141,10 @@ func TestALossIsShownAfterASavepoint(t *testing.T) {
 	}
 
 	expect("in a healthy job", deploy(false), 0, 0)
-	expect("after the reports", deploy(true), 0, 1, "commit-lost", "row-skipped", "value-changed")
-	expect("after a restore", deploy(false), 0, 0, "commit-lost", "row-skipped")
+	expect("after the reports", deploy(true), 0, 1, "messages-at-risk", "output-lost", "row-skipped")
+	expect("after a restore", deploy(false), 0, 0, "output-lost", "row-skipped")
 	last := deploy(false)
-	expect("after another restore", last, 0, 0, "commit-lost", "row-skipped")
+	expect("after another restore", last, 0, 0, "output-lost", "row-skipped")
 	expect("a day later", last, 24*time.Hour, 0)
 }
 

@@ -34,6 +34,9 @@ func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t
 	if t.file, err = openFile(from, size, p.readBytes, &p.lastFooter); err != nil {
 		return nil, err
 	}
+	if err := p.rejectIcebergFile(t.file); err != nil {
+		return nil, err
+	}
 	partitions := hive.PartitionsOf(path)
 	if t.rows, err = t.bindRow(p.rowShape, t.root, partitions); err != nil {
 		return nil, err

@@ -36,7 +36,6 @@ type outputLayout struct {
 	// (omit.go).
 	topLevelFields       []topLevelField
 	keepPartitionColumns bool
-	warnOnce             sync.Once
 }
 
 type topLevelField struct {

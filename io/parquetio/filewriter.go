@@ -116,7 +116,10 @@ func isNaN(v parquet.Value) bool {
 func (b *fileWriter) Size() int64 { return b.parquetWriter.Size() }
 
 func (b *fileWriter) End() error {
-	redundant := b.redundantColumns()
+	redundant, err := b.redundantColumns()
+	if err != nil {
+		return err
+	}
 	if len(redundant) == 0 && !slices.Contains(b.hasNaN, true) {
 		return b.parquetWriter.Close()
 	}

@@ -189,7 +189,6 @@ func (c *flatColumn) read(v *records.Vector, n int) (int, error) {
 	}
 
 	if c.shape.kind == timeShape {
-		c.checkTimes(v.Words)
 		if valid := toMicroseconds(v.Words, c.timeUnit()); valid < n {
 			return valid, conversionError(c.shape, c.schemaNode, errYearOutOfRange)
 		}
@@ -305,9 +304,7 @@ func (c *flatColumn) copyWords(to []int64) bool {
 		}
 	case format.Int96:
 		for i := range to {
-			stored := c.fixedAt(i, int96Bytes)
-			c.checkNanoseconds(int64(binary.LittleEndian.Uint64(stored)))
-			to[i] = int96Microseconds(stored)
+			to[i] = int96Microseconds(c.fixedAt(i, int96Bytes))
 		}
 	default:
 		for i := range to {

@@ -192,9 +192,6 @@ type schemaNode struct {
 	definitionLevel, repetitionLevel int
 	leafIndex                        int // leaf index
 	children                         []*schemaNode
-
-	// reportLoss is nil if the file is only inspected, or the column has been reported.
-	reportLoss lossReporter
 }
 
 // A logicalType is the logical type of a column, worded for error messages.

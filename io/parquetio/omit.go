@@ -3,8 +3,8 @@ package parquetio
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"io"
-	"log/slog"
 	"reflect"
 	"slices"
 
@@ -47,21 +47,19 @@ func (b *fileWriter) SetDirectory(directory string) {
 }
 
 // redundantColumns returns, in descending order, the indexes of the leaf columns whose values can be recovered from the
-// partition directory names. It warns once if a column is named after a partition directory but must stay in the file.
-func (b *fileWriter) redundantColumns() (leaves []int) {
+// partition directory names. It fails if a column contradicts its directory.
+func (b *fileWriter) redundantColumns() (leaves []int, err error) {
 	for leaf, c := range slices.Backward(b.partitionColumns) {
 		switch {
 		case c == nil:
-		case c.encodedValue != nil && len(leaves) < len(b.partitionColumns)-1: // a file needs one column
+		case c.encodedValue == nil:
+			return nil, fmt.Errorf("the column %s has other values than the partition directory of that name, so other readers would replace them or fail; "+
+				"give the level another Name, or set KeepPartitionColumns to write both", c.name)
+		case len(leaves) < len(b.partitionColumns)-1: // a file needs one column
 			leaves = append(leaves, leaf)
-		default:
-			b.layout.warnOnce.Do(func() {
-				slog.Warn("parquetio: a column has the same name as a partition directory level, but must stay in the files because it has different values or is the only column; as a result, "+
-					"pyarrow and pandas cannot open the output directory; give the level another Name", "column", c.name)
-			})
 		}
 	}
-	return leaves
+	return leaves, nil
 }
 
 // closeWithFooter ends the file with an edited footer.

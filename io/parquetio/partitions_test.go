@@ -1,9 +1,7 @@
 package parquetio_test
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,11 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/parquet-go/parquet-go"
+
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/parquetio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
 )
 
 type partitioned struct {
@@ -95,6 +97,23 @@ func TestDataFilesOfTableFormatsAreRejected(t *testing.T) {
 	}
 }
 
+func TestAFileWithAnIcebergFooterIsRejected(t *testing.T) {
+	type row struct {
+		ID int64 `parquet:"ID,id(1)"`
+	}
+	type read struct{ ID int64 }
+	dir := t.TempDir()
+	path := put(t, dir, "data/a.parquet", nil)
+	must(t, parquet.WriteFile(path, []row{{1}}, parquet.KeyValueMetadata("iceberg.schema", "{}")))
+	_, err := readtest.TryReadAll(parquetio.Source(path, parquetio.Options[read]{}), 1)
+	wantErrorContaining(t, err, path, "Iceberg", "IgnoreTableLog")
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[read]{IgnoreTableLog: true}), 1), []read{{1}})
+
+	// Field IDs are not unique to Iceberg.
+	must(t, parquet.WriteFile(path, []row{{2}}))
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[read]{}), 1), []read{{2}})
+}
+
 func TestFollowingATableFails(t *testing.T) {
 	dir := t.TempDir()
 	put(t, dir, "_delta_log/00000000000000000000.json", nil)
@@ -153,13 +172,17 @@ func TestFilesOmitTheColumnsThatTheirDirectoriesReproduce(t *testing.T) {
 	wantEqual(t, columns, "customer items day shop cents")
 }
 
-func TestAColumnThatDiffersFromItsDirectoryIsKept(t *testing.T) {
-	var log bytes.Buffer
-	defer slog.SetDefault(slog.Default())
-	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
-	_, columns := writePurchases(t, folders.By[purchase]{{Name: "cents", Key: func(purchase) string { return "100" }}}, parquetio.WriteOptions{})
+func TestAColumnThatDiffersFromItsDirectoryIsAnError(t *testing.T) {
+	by := folders.By[purchase]{{Name: "cents", Key: func(purchase) string { return "100" }}}
+	var p model.Pipeline
+	parquetio.WriteBy(transforms.Create(&p, purchases...), t.TempDir()+"/p", by, parquetio.WriteOptions{})
+	wantErrorContaining(t, direct.Run(t.Context(), &p), "the column cents", "another Name", "KeepPartitionColumns")
+
+	_, columns := writePurchases(t, by, parquetio.WriteOptions{KeepPartitionColumns: true})
 	wantEqual(t, columns, "customer items day shop cents")
-	wantEqual(t, strings.Count(log.String(), "give the level another Name"), 1)
+	by[0].Name = "price"
+	_, columns = writePurchases(t, by, parquetio.WriteOptions{})
+	wantEqual(t, columns, "customer items day shop cents")
 }
 
 func TestOtherProgramsReadPartitionedOutput(t *testing.T) {

@@ -52,8 +52,8 @@ type Options[T any] struct {
 	// IgnoreTableLog reads the data files of a Delta Lake, Iceberg or Hudi table as plain Parquet, including the rows
 	// that the table has deleted, updated or never committed. Without it, such files are an error.
 	//
-	// If an Iceberg table's metadata is stored elsewhere, the source warns of a file with Iceberg's schema in its footer,
-	// or with field IDs below a directory named "data".
+	// If an Iceberg table's metadata is stored elsewhere, the source recognizes only the files that have Iceberg's schema
+	// in their footer.
 	IgnoreTableLog bool
 }
 
@@ -99,14 +99,11 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	if p.timeFieldShape != nil {
 		at = func(row T) model.Timestamp { return p.eventTime(unsafe.Pointer(&row)) }
 	}
-	src := filesource.NewBatched(all, func(ctx context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
+	src := filesource.NewBatched(all, func(_ context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
 		if p.isAuxiliaryFile(in.File.Path) {
 			return func([]T) (int, error) { in.ClaimUpTo(in.Stop()); return 0, io.EOF }, nil
 		}
 		d, err := newDecoder(p, in)
-		if err == nil {
-			p.watch(ctx, all, in.File.Path, d.file)
-		}
 		return func(rows []T) (int, error) {
 			clear(rows)
 			n, err := d.read(stridedRows{unsafe.Pointer(unsafe.SliceData(rows)), p.rowShape.typ.Size(), len(rows)})

@@ -31,7 +31,7 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.Parqu
 	files.Check = nil
 	files.Options.Text.Language = wording.SQL
 	p.limits.language = wording.SQL
-	return records.Input[records.Parquet]{Files: files, Open: func(ctx context.Context, in *filesource.Input) (_ records.Parquet, err error) {
+	return records.Input[records.Parquet]{Files: files, Open: func(_ context.Context, in *filesource.Input) (_ records.Parquet, err error) {
 		r := &recordReader{splitDecoder: splitDecoder{in: in}}
 		if p.isAuxiliaryFile(in.File.Path) {
 			return r, nil
@@ -40,7 +40,9 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.Parqu
 		if r.file, err = openFile(in.RawFile(), in.File.Size, p.readBytes, &p.lastFooter); err != nil {
 			return nil, r.wrapError(err)
 		}
-		r.watch = func() { p.watch(ctx, files, in.File.Path, r.file) }
+		if err := p.rejectIcebergFile(r.file); err != nil {
+			return nil, r.wrapError(err)
+		}
 		return r, r.findFirstRow()
 	}}
 }
@@ -49,8 +51,6 @@ func Records(pattern string, opts Options[struct{}]) records.Input[records.Parqu
 type recordReader struct {
 	splitDecoder // without a boundFile for an auxiliary file
 	vectors      vectorReader
-	// watch enables warnings. It is called for the first rows, so that inspecting a file logs nothing, and is then nil.
-	watch func()
 }
 
 func (r *recordReader) Columns() []records.Column {
@@ -137,10 +137,6 @@ func (r *recordReader) Read(rows int) ([]records.Vector, int, error) {
 		r.in.ClaimUpTo(r.in.Stop())
 		return nil, 0, io.EOF
 	}
-	if r.watch != nil {
-		r.watch()
-		r.watch = nil
-	}
 	r.vectors.takeBuffers(&r.plan.pageBuffers)
 	rows, err := r.availableRows(rows)
 	if err == io.EOF {
@@ -202,9 +198,6 @@ func (b *columnBinder) bindScalar(n *schemaNode) (f boundField, err error) {
 		s.typ, s.kind = timestampType, timeShape
 	case kind == records.TimeOfDay:
 		s.typ, s.kind = reflect.TypeFor[time.Duration](), durationShape
-		if n.unit == time.Nanosecond {
-			convert = func(c *records.Cell) { n.checkNanoseconds(c.N) }
-		}
 	case n.logical == logicalInteger && kind == records.BigDecimal:
 		s.typ, convert = reflect.TypeFor[uint64](), func(c *records.Cell) { c.S = strconv.FormatUint(uint64(c.N), 10) }
 	case kind >= records.BigDecimal:

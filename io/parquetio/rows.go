@@ -5,6 +5,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 	"unsafe"
 
@@ -100,9 +101,6 @@ func vectorizedSetterOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) 
 		return func(numbers []int64, to stridedRows) int { return storeDecimalsAsFloats(numbers, n, to) }
 	case (n.logical == logicalTimestamp || n.logical == logicalDate) && integers && s.kind == timeShape:
 		return func(numbers []int64, to stridedRows) int {
-			if s.typ != timeType {
-				n.checkTimes(numbers)
-			}
 			return storeTimes(numbers, n.timeUnit(), s.typ == timeType, to)
 		}
 	}
@@ -115,7 +113,7 @@ func storeDecimalsAsFloats(numbers []int64, n *schemaNode, to stridedRows) int {
 	for i, v := range numbers {
 		f := float64(v) / power // correctly rounded if both are exact
 		if v < -maxShortDecimal || v > maxShortDecimal {
-			f, _ = n.longDecimalAsFloat(n.decimalText(new(parquet.Int64Value(v)))) // 64 bits cannot overflow
+			f, _ = strconv.ParseFloat(n.decimalText(new(parquet.Int64Value(v))), 64) // 64 bits cannot overflow
 		}
 		*(*float64)(to.at(i)) = f
 	}

@@ -157,6 +157,9 @@ const maxExactFloat64Int = 1 << 53
 // maxExactPowerOfTen is the largest exponent for which float64 represents the power of ten.
 const maxExactPowerOfTen = 22
 
+// maxShortDecimal is the largest number of 15 digits. A float64 keeps that many at any scale.
+const maxShortDecimal = 999_999_999_999_999
+
 func floatSetter(s *typeShape, n *schemaNode) fieldSetter {
 	switch isFloat64 := s.typ.Kind() == reflect.Float64; {
 	case n.logical == logicalFloat && !isFloat64:
@@ -237,7 +240,6 @@ func timeSetter(s *typeShape, n *schemaNode) fieldSetter {
 	}
 	return func(v *parquet.Value, p unsafe.Pointer) error {
 		t, err := clock(v)
-		n.checkNanoseconds(int64(t.Nanosecond()))
 		*(*model.Timestamp)(p) = model.TimestampOf(t)
 		return err
 	}
@@ -313,7 +315,7 @@ func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 			if i, large := n.unscaledDecimal(v); large == nil && -maxShortDecimal <= i && i <= maxShortDecimal && n.scale <= maxExactPowerOfTen {
 				*(*float64)(p) = float64(i) / power // both are exact, so the quotient is correctly rounded
 			} else {
-				*(*float64)(p), err = n.longDecimalAsFloat(n.decimalText(v))
+				*(*float64)(p), err = strconv.ParseFloat(n.decimalText(v), 64)
 			}
 			return err
 		}

@@ -93,7 +93,7 @@ func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts 
 //
 // As in Spark and Flink, a file omits a column that has the same name as a partition directory level, such as day in
 // day=2024-02-29. [Source] and other readers take the column's value from the directory name. If a row's value differs
-// from the directory's, the column stays in the file and a warning is logged.
+// from the directory's, the job fails, unless KeepPartitionColumns is set.
 func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T] {
 	opts.RowGroupBytes = cmp.Or(opts.RowGroupBytes, defaultRowGroupBytesByKey)
 	return newSink[T](path, opts).By(by)

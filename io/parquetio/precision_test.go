@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-func TestLostDigitsAndIcebergFilesAreLogged(t *testing.T) {
+func TestDeclaredTypesRoundQuietly(t *testing.T) {
 	type stored struct {
 		At    int64 `parquet:"at,timestamp(nanosecond)"`
 		Price int64 `parquet:"price,decimal(2:18)"`
@@ -23,24 +23,11 @@ func TestLostDigitsAndIcebergFilesAreLogged(t *testing.T) {
 		Price float64
 	}
 	log := logtest.Capture(t)
-	for _, c := range []struct {
-		row            stored
-		footerKey      string
-		ignoreTableLog bool
-		warning        string
-	}{
-		{stored{1000, 1999}, "other", false, ""},
-		{stored{1000, 1e17}, "other", false, ""},
-		{stored{1001, 1999}, "other", false, "truncated to microseconds"},
-		{stored{1000, 1e17 + 1}, "other", false, "column=price"},
-		{stored{}, "iceberg.schema", false, "Iceberg table"},
-		{stored{}, "iceberg.schema", true, ""},
-	} {
-		path := filepath.Join(t.TempDir(), "a.parquet")
-		must(t, parquet.WriteFile(path, []stored{c.row, c.row}, parquet.KeyValueMetadata(c.footerKey, "{}")))
-		readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[row]{IgnoreTableLog: c.ignoreTableLog}), 1)
-		log.Want(c.warning)
-	}
+	path := filepath.Join(t.TempDir(), "a.parquet")
+	must(t, parquet.WriteFile(path, []stored{{1001, 1e17 + 1}}))
+	rows := readtest.ReadAll(t, parquetio.Source(path, parquetio.Options[row]{}), 1)
+	wantEqual(t, len(rows), 1)
+	log.Want("")
 }
 
 func TestWritingNanosecondsIsLoggedUnlessTheUnitIsDeclared(t *testing.T) {

@@ -10,7 +10,6 @@
 package millrace
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"log/slog"

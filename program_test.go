@@ -120,7 +120,7 @@ func TestCheckpointFlags(t *testing.T) {
 	if !reflect.DeepEqual(o, want) {
 		t.Errorf("the flags set %+v, want %+v", o, want)
 	}
-	for _, c := range []struct{ set, want Restart }{{nil, restart.Default()}, {restart.None{}, restart.None{}}} {
+	for _, c := range []struct{ set, want restart.Strategy }{{nil, restart.Default()}, {restart.None{}, restart.None{}}} {
 		if got := (&Options{StateDir: "s", Restart: c.set}).commonOptions().Runner().Restart; got != c.want {
 			t.Errorf("with a state directory, %v becomes %v", c.set, got)
 		}

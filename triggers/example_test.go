@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
 )
 
 // printPanes prints the panes of a stream that has an element every ten seconds of processing time.
@@ -19,7 +20,7 @@ func printPanes(trigger model.Trigger) {
 	for range 7 {
 		stream.Add(0, "click").Elapse(10 * time.Second)
 	}
-	clicks := transforms.Window(stream.End(), model.WindowingStrategy{Trigger: trigger, Panes: model.Discarding})
+	clicks := transforms.Window(stream.End(), model.WindowingStrategy{Windows: windowing.Global{}, Trigger: trigger, Panes: model.Discarding})
 	transforms.ForEach(transforms.Count(clicks), func(pane model.KV[string, int64]) { fmt.Println(pane.Value, "clicks") })
 	if err := direct.Run(context.Background(), &p); err != nil {
 		fmt.Println(err)

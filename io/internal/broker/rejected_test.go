@@ -33,7 +33,7 @@ func TestRejectedMessagesAreQuarantinedOnRequest(t *testing.T) {
 	p := new(limitedPublisher)
 	store := new(rowstore.Store)
 	err := publishAccepted(store.Context(t, rejection.NoRows), p, messages)
-	if err == nil || !strings.Contains(err.Error(), "rejects the row with the ID b: too large") {
+	if err == nil || !strings.Contains(err.Error(), "rejects the row with the key \"x\": too large") {
 		t.Errorf("got the error %v", err)
 	}
 	for range 2 {

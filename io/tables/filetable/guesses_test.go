@@ -261,7 +261,7 @@ func TestAnExistingNameIsNotAPattern(t *testing.T) {
 	expectQuiet(t, "CREATE TABLE t (n int) WITH (connector = 'file', path = 'a[1].csv'); SELECT n FROM t", "n / 1")
 }
 
-func TestTruncatedParquetTimesAreReported(t *testing.T) {
+func TestParquetTimesHaveMicroseconds(t *testing.T) {
 	type row struct {
 		Fine  int64 `parquet:"fine,timestamp(nanosecond)"`
 		Round int64 `parquet:"round,timestamp(nanosecond)"`
@@ -270,6 +270,15 @@ func TestTruncatedParquetTimesAreReported(t *testing.T) {
 	if err := parquet.WriteFile("a.parquet", []row{{1001, 1000}, {1002, 2000}}); err != nil {
 		t.Fatal(err)
 	}
-	expectWarning(t, "SELECT count(DISTINCT fine) FROM 'a.parquet'", "count / 1", "truncated to microseconds", "fine")
+	expectQuiet(t, "SELECT count(DISTINCT fine) FROM 'a.parquet'", "count / 1")
 	expectQuiet(t, "SELECT count(DISTINCT round) FROM 'a.parquet'", "count / 2")
+}
+
+func TestAParquetFileOfIcebergNeedsAnOption(t *testing.T) {
+	inDirectory(t, files{})
+	if err := parquet.WriteFile("a.parquet", []struct{ N int64 }{{1}}, parquet.KeyValueMetadata("iceberg.schema", "{}")); err != nil {
+		t.Fatal(err)
+	}
+	expectError(t, "SELECT count(*) FROM 'a.parquet'", "a.parquet", "Iceberg", "ignore_table_log")
+	expectQuiet(t, "SELECT count(*) FROM read_parquet('a.parquet', ignore_table_log => true)", "count / 1")
 }

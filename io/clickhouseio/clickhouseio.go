@@ -20,7 +20,6 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/io/outbox"
@@ -47,6 +46,9 @@ type Options struct {
 	// If the server rejects the values of a deleted row,
 	// the sink deletes the row by its key alone.
 	Key []string
+	// AtLeastOnce accepts a table that cannot be written exactly once, so a restart or a retry may repeat rows. It has
+	// no effect on other tables.
+	AtLeastOnce bool
 	// MaxRows and MaxBytes limit one insert. 0 means 100,000 rows and 16 MiB of JSON.
 	MaxRows, MaxBytes int
 	// RetryFor is how long a request is retried before the commit fails. 0 means a minute.
@@ -62,18 +64,19 @@ const maxRowsPerBlock = 1_000_000
 // the JSON object that encoding/json produces for a T. Its keys match columns regardless of case and underscores.
 //
 // The sink inspects the table when it starts. Appending is exactly once if the table, and the tables of its
-// materialized views, deduplicate inserts, and the rows determine their partitions; otherwise the sink logs a warning
-// and reports at least once. A commit that would overflow a deduplication window fails, and keeps its rows. Mirroring
-// is exactly once for queries with FINAL, and fails if the table cannot represent it.
+// materialized views, deduplicate inserts, and the rows determine their partitions; otherwise a job with checkpoints
+// fails unless [Options.AtLeastOnce] is set, and any other job fails instead of retrying an insert that may have been
+// stored. A commit that would overflow a deduplication window fails, and keeps its rows. Mirroring is exactly once for
+// queries with FINAL, and fails if the table cannot represent it.
 //
-// If a partition column has a DEFAULT with a function such as now(), rand() or dictGet(), the sink reports exactly
-// once from the first row until a row omits that column.
+// If a partition column has a DEFAULT with a function such as now(), rand() or dictGet(), those rules apply to the
+// rows that omit the column.
 //
 // If the server cannot parse a row, or the row violates a constraint, the commit's error names it. With
 // -quarantine-after, the direct and Kafka runners quarantine the row instead, and the sink inserts the others.
 //
 // Values are converted as follows, also inside an Array, Map or Tuple:
-//   - nil for an Array or Map is an empty one. In SQL, such a NULL raises a warning.
+//   - nil for an Array or Map is an empty one. In SQL, such a NULL is rejected.
 //   - A date or time must be in ISO 8601, or in Unix seconds for a DateTime, because servers differ in the unit of
 //     other numbers. It must be in the server's range, which for a DateTime begins at 1970-01-01 00:00 UTC.
 //   - A time without an offset is in the column's time zone. A time that the zone skips is rejected.
@@ -82,8 +85,9 @@ const maxRowsPerBlock = 1_000_000
 //     keeps its quotes. For any other type, a json.RawMessage is the value that it encodes.
 //   - If the whole row is a json.RawMessage or a map[string]json.RawMessage, each member is the value that it encodes.
 //   - A []byte is its Base64 text.
-//   - Rounding to a floating-point column raises a warning only for a large integer or more than 9 digits (17 for
-//     Float64).
+//   - A string with invalid UTF-8 is rejected.
+//   - Outside keys, a number or a time is rounded or truncated to the precision of its type. A Float64 rejects an
+//     integer that it would round.
 //
 // A running job accepts rows that it has rejected a second after the table is altered for them.
 //
@@ -140,7 +144,8 @@ type tableWriter struct {
 
 	// documents is set by SetJSONPaths.
 	documents [][]string
-	changes   changeLog
+	// hasSQLNulls is set if null differs from an empty value. A nil slice or map of Go does not.
+	hasSQLNulls bool
 
 	// hasOpened is set once a writer exists. Earlier inserts come from a restored checkpoint.
 	hasOpened   atomic.Bool
@@ -181,7 +186,7 @@ func (w *tableWriter) Validate() error {
 // a string with its text. The SQL connector calls this method before the sink is used.
 func (w *tableWriter) SetJSONPaths(paths [][]string) {
 	w.documents = paths
-	w.changes.hasSQLNulls = true
+	w.hasSQLNulls = true
 }
 
 func (w *tableWriter) String() string { return w.Table }
@@ -220,65 +225,6 @@ func (w *tableWriter) Changelog() (sink.Changelog, string) {
 	return sink.Appends, "Options.Key"
 }
 
-// Repeats implements [sink.Repeating]. For an appended table, its result depends on the inspection.
-func (w *tableWriter) Repeats() string {
-	if t := w.inspected.Load(); t != nil {
-		weakness, _ := w.weaknessOf(t)
-		return weakness
-	} else if len(w.Key) > 0 {
-		return ""
-	}
-	return "exactly once if the table deduplicates inserts, which the sink checks and logs when it connects"
-}
-
-// weaknessOf returns the reason why a table is not written exactly once, or "". The result is not certain while it
-// depends on rows that have not arrived.
-func (w *tableWriter) weaknessOf(t *table) (weakness string, isCertain bool) {
-	if len(t.hazards) == 0 {
-		return t.weakness, true
-	}
-	if ofRows := w.rowWeakness.Load(); ofRows != nil {
-		return *ofRows, true
-	}
-	return t.hazards[0].weakness(), false
-}
-
-// logGuarantee logs the guarantee if it is certain, and has changed. The caller must hold w.mu.
-func (w *tableWriter) logGuarantee(ctx context.Context, t *table) {
-	weakness, isCertain := w.weaknessOf(t)
-	if !isCertain || w.logged != nil && *w.logged == weakness {
-		return
-	}
-	w.logged = &weakness
-	log := ctxlog.FromContext(ctx).With("table", w.Table)
-	if weakness != "" {
-		log.Warn("a ClickHouse table is written at least once", "why", weakness)
-	} else {
-		log.Info("a ClickHouse table is written exactly once")
-	}
-}
-
-// checkHazards updates the guarantee for rows that may leave their partition to a volatile default.
-func (w *tableWriter) checkHazards(ctx context.Context, t *table, rows []record) {
-	if len(t.hazards) == 0 {
-		return
-	}
-	weakness := ""
-	for _, r := range rows {
-		if i := t.hazardOf(r); i >= 0 {
-			weakness = t.hazards[i].weakness()
-			break
-		}
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if previous := w.rowWeakness.Load(); previous == nil || *previous == "" {
-		w.rowWeakness.Store(&weakness)
-		w.logGuarantee(ctx, t)
-	}
-}
-
 func (w *tableWriter) wrap(err error) error {
 	if err == nil {
 		return nil
@@ -293,7 +239,7 @@ func (w *tableWriter) currentTable(ctx context.Context) (*table, error) {
 	if w.table != nil {
 		return w.table, nil
 	}
-	t, err := inspect(ctx, w.client, w.Table, w.Key, w.documents, &w.changes)
+	t, err := inspect(ctx, w.client, w.Table, w.Key, valueRules{documents: w.documents, hasSQLNulls: w.hasSQLNulls})
 	if err != nil {
 		return nil, transforms.NoDeadLetter(w.wrap(err))
 	}
@@ -349,8 +295,15 @@ func (w *tableWriter) insert(ctx context.Context, token string, batch []record) 
 	if err != nil {
 		return err
 	}
-	w.checkHazards(ctx, t, batch)
-	w.firstInsert.Do(func() { w.logWindowRisks(ctx, t) })
+
+	// A restored checkpoint may come from a job that accepted the weakness, and a table can be altered at any time.
+	rowWeakness := t.weaknessOfRows(batch...)
+	if err := w.refuse(cmp.Or(w.tableWeakness(t), rowWeakness)); err != nil {
+		return w.forgetTableAfter(err)
+	}
+	w.recordRowWeakness(ctx, t, rowWeakness)
+	w.firstInsert.Do(func() { w.logRepeatedInserts(ctx, t) })
+
 	err = w.insertAccepted(ctx, t, token, batch)
 	if errors.As(err, new(serverError)) && !errors.As(err, new(*rejection.Error)) {
 		err = fmt.Errorf("%w; the rows are kept, so correct the server, or alter the table to accept them", err)
@@ -365,7 +318,11 @@ func (w *tableWriter) send(ctx context.Context, t *table, token string, rows []r
 	if t.hasTokens {
 		settings.Set("insert_deduplication_token", token)
 	}
-	post := func() error { return w.client.insert(ctx, settings, body) }
+	weakness := ""
+	if !w.AtLeastOnce {
+		weakness = cmp.Or(t.weakness, t.weaknessOfRows(rows...))
+	}
+	post := func() error { return w.client.insert(ctx, settings, body, weakness) }
 	if w.runsOnce.Load() {
 		settings.Del("throw_on_max_partitions_per_insert_block")
 		return post()
@@ -422,15 +379,18 @@ func (w *tableWriter) open(ctx context.Context, shard sink.Shard) (sink.Writer[r
 	if err := w.Validate(); err != nil {
 		return nil, err
 	}
+	w.runsOnce.Store(shard.Owner == "" && !shard.Resumed)
 	t, err := w.currentTable(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if err := w.refuse(w.tableWeakness(t)); err != nil {
+		return nil, w.forgetTableAfter(err)
 	}
 	if err := w.readLastVersion(ctx, t, shard.Owner); err != nil {
 		return nil, w.forgetTableAfter(err)
 	}
 	w.hasOpened.Store(true)
-	w.runsOnce.Store(shard.Owner == "" && !shard.Resumed)
 	return w.Sink.Open(ctx, shard)
 }
 
@@ -448,8 +408,18 @@ type recordWriter struct {
 
 func (w *recordWriter) write(ctx context.Context, v any, m *model.Meta) error {
 	r, err := w.sink.encodeForCurrentTable(ctx, v)
+	if t := w.sink.inspected.Load(); err != nil && t != nil && m.Pane.Retraction && len(w.sink.Key) > 0 {
+		// The table may have a row with this key, even though it cannot hold the other values.
+		r, err = encodeKey(t, w.sink.Key, v)
+		err = w.sink.wrap(err)
+	}
 	if err != nil {
 		return rejects.WithRemedy(err)
+	}
+
+	// Once a checkpoint has the row, its omitted columns can no longer be set.
+	if err := w.sink.refuse(w.sink.inspected.Load().weaknessOfRows(r)); err != nil {
+		return w.sink.forgetTableAfter(err)
 	}
 	if len(w.sink.Key) > 0 {
 		r.Version, r.Deleted = w.sink.nextVersion(uint64(max(0, time.Now().UnixNano()))), m.Pane.Retraction

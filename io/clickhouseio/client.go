@@ -57,35 +57,44 @@ func queryWith[R any](ctx context.Context, c *client, settings url.Values, sql s
 		Rows      *int
 		Exception string
 	}
-	err := c.post(ctx, settings, "", []byte(sql+" FORMAT JSON"), func(response []byte) bool {
+	succeeded := func(response []byte) bool {
 		result.Data, result.Rows, result.Exception = nil, nil, ""
 		return json.Unmarshal(response, &result) == nil && result.Rows != nil && result.Exception == ""
-	})
+	}
+	err := c.retry(ctx, func() error { return c.post(ctx, settings, "", []byte(sql+" FORMAT JSON"), succeeded) })
 	return result.Data, err
 }
 
 // insert compresses the rows so that the server detects a truncated body. Some versions ignore Content-Length, and
 // would insert the first rows under the token of the whole batch.
-func (c *client) insert(ctx context.Context, settings url.Values, rows []byte) error {
+//
+// If weakness is set, it is the reason why an insert that may have been stored must not be repeated.
+func (c *client) insert(ctx context.Context, settings url.Values, rows []byte, weakness string) error {
 	var body bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed)
 	_, _ = z.Write(rows) // writing to a buffer cannot fail
 	_ = z.Close()
-	return c.post(ctx, settings, "gzip", body.Bytes(), func(response []byte) bool { return len(response) == 0 })
+	return c.retry(ctx, func() error {
+		err := c.post(ctx, settings, "gzip", body.Bytes(), func(response []byte) bool { return len(response) == 0 })
+		if weakness != "" && mayHaveBeenStored(err) {
+			return uncertainInsertError{err, weakness}
+		}
+		return err
+	})
 }
 
-// post makes a request, with retries. The server can fail after it has sent status 200, so succeeded checks the body.
-func (c *client) post(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func(response []byte) bool) error {
+// retry repeats a request while it fails temporarily.
+func (c *client) retry(ctx context.Context, request func() error) error {
 	start := time.Now()
 	deadline := start.Add(c.retryFor)
 	delays := backoff.Exponential{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for attempt := 1; ; attempt++ {
-		err := c.postOnce(ctx, settings, encoding, body, succeeded)
+		err := request()
 		if err == nil {
 			c.hasConnected.Store(true)
 			return nil
 		}
-		if e := (serverError{}); errors.As(err, &e) && !e.isTemporary() {
+		if e := (serverError{}); errors.As(err, &e) && !e.isTemporary() || errors.As(err, new(uncertainInsertError)) {
 			return err
 		}
 		if !outage.MayRetry(ctx, err, start) && c.hasDefaultRetries {
@@ -101,7 +110,8 @@ func (c *client) post(ctx context.Context, settings url.Values, encoding string,
 	}
 }
 
-func (c *client) postOnce(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func([]byte) bool) error {
+// post makes one request. The server can fail after it has sent status 200, so succeeded checks the body.
+func (c *client) post(ctx context.Context, settings url.Values, encoding string, body []byte, succeeded func([]byte) bool) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {
 		return errors.Unwrap(err)

@@ -18,7 +18,7 @@ func TestAProxyThatClosesItsConnectionsIsAnOutage(t *testing.T) {
 	defer proxy.Close()
 
 	c := newClient(Options{URL: proxy.URL, RetryFor: time.Millisecond})
-	if err := c.insert(t.Context(), nil, []byte("{}")); !outage.Is(err) {
+	if err := c.insert(t.Context(), nil, []byte("{}"), ""); !outage.Is(err) {
 		t.Errorf("%v is not an outage", err)
 	}
 }

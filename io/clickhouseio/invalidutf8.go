@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"reflect"
+	"regexp"
 	"slices"
 	"unicode/utf8"
 
@@ -15,6 +17,19 @@ var (
 	replacement        = []byte("\ufffd")
 	escapedReplacement = []byte(`\ufffd`)
 )
+
+// replacedByte matches the escape that stands for invalid UTF-8; see [escapeReplacedBytes].
+var replacedByte = regexp.MustCompile(`[^\\](\\\\)*\\ufffd`)
+
+// validText returns a converter that rejects a string with invalid UTF-8.
+func validText(convert converter) converter {
+	return func(dst, value []byte) ([]byte, error) {
+		if bytes.Contains(value, escapedReplacement) && replacedByte.Match(value) {
+			return nil, errors.New("the text is not valid UTF-8; convert it, as with strings.ToValidUTF8, or use a []byte field, which is stored in Base64")
+		}
+		return convert(dst, value)
+	}
+}
 
 // escapeReplacedBytes escapes U+FFFD in the members of a row whose Go value has invalid UTF-8.
 //

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 )
 
@@ -16,7 +15,6 @@ var errRoundedKey = errors.New("the server would round the key, so different row
 // floatConverter returns the converter of Float32, Float64 or BFloat16.
 func floatConverter(typ string, rules valueRules) converter {
 	isKey := rules.isKey
-	limits := limitsOfFloats[typ]
 	bits := 32
 	if typ == "Float64" {
 		bits = 64
@@ -30,11 +28,22 @@ func floatConverter(typ string, rules valueRules) converter {
 		if isKey && !identifiesFloat(text, stored, bits) || isKey && typ == "BFloat16" && !identifiesBFloat16(stored) {
 			return nil, errRoundedKey
 		}
-		if !isKey {
-			rules.changes.checkFloat(text, stored, bits, limits)
+
+		// A narrower type cannot tell an integer from a whole float64, which it is declared to round.
+		if bits == 64 && isRoundedInteger(text, stored) {
+			return nil, errors.New("the server would round the integer; use an integer or Decimal column, or convert the value to a float in the pipeline")
 		}
 		return append(dst, value...), nil
 	}
+}
+
+// isRoundedInteger reports whether a number is an integer that is neither the stored float64 nor its shortest form.
+func isRoundedInteger(text []byte, stored float64) bool {
+	const firstInexact = 1 << 53
+	if math.Abs(stored) < firstInexact || bytes.ContainsAny(text, ".eE") {
+		return false
+	}
+	return !identifiesFloat(text, stored, 64) && string(text) != strconv.FormatFloat(stored, 'f', 0, 64)
 }
 
 // identifiesFloat reports whether a number is the shortest decimal form of the stored float, which is how Go and the
@@ -65,19 +74,6 @@ func identifiesBFloat16(stored float64) bool {
 		return bits%step == 0 || math.Abs(stored) >= smallestNormal
 	}
 	return bits%step == 0 && max(distance, -distance) >= step
-}
-
-// replacedByte matches the escape that stands for invalid UTF-8; see [escapeReplacedBytes].
-var replacedByte = regexp.MustCompile(`[^\\](\\\\)*\\ufffd`)
-
-// validKeyText returns a converter that rejects a string with invalid UTF-8.
-func validKeyText(convert converter) converter {
-	return func(dst, value []byte) ([]byte, error) {
-		if bytes.IndexByte(value, '\\') >= 0 && replacedByte.Match(value) {
-			return nil, errors.New("the key is not valid UTF-8, so different rows could replace each other; use a []byte field, which is stored in Base64")
-		}
-		return convert(dst, value)
-	}
 }
 
 // fixedStringConverter returns the converter of a FixedString, which the server pads with zero bytes.

@@ -204,7 +204,7 @@ func (p *pendingInsert) rejectUnparsable(ctx context.Context, first int, failure
 // that row if the others are valid.
 func (p *pendingInsert) parse(ctx context.Context, rows []record) error {
 	statement, body := p.table.encodeInsert(rows)
-	if err := p.client.insert(ctx, p.table.settingsOf(statement), append(body, "invalid\n"...)); err != nil {
+	if err := p.client.insert(ctx, p.table.settingsOf(statement), append(body, "invalid\n"...), ""); err != nil {
 		return err
 	}
 	return errors.New("the server has accepted an invalid row")

@@ -92,12 +92,41 @@ func (t *table) truncatedDateKey(key string) int {
 
 // encodeRow returns the Members and the Key of a [record].
 func encodeRow(t *table, keyColumns []string, v any) (record, error) {
-	object, err := marshalObject(v)
+	object, err := t.marshalRow(v)
 	if err != nil {
 		return record{}, err
 	}
+	return encodeObject(t, keyColumns, object)
+}
+
+// encodeKey is like encodeRow, but omits the columns outside the key.
+func encodeKey(t *table, keyColumns []string, v any) (record, error) {
+	object, err := t.marshalRow(v)
+	if err != nil {
+		return record{}, err
+	}
+	var members []byte
+	for name, value := range jsondecode.Members(object) {
+		c := t.columns.find(string(name))
+		if c != nil && slices.ContainsFunc(keyColumns, func(key string) bool { return t.columns.find(key) == c }) {
+			quoted, _ := json.Marshal(string(name)) // cannot fail for a string
+			members = fmt.Appendf(members, "%s:%s,", quoted, value)
+		}
+	}
+	return encodeObject(t, keyColumns, objectOf(string(members)))
+}
+
+// marshalRow returns the JSON object of a row, as the converters expect it.
+func (t *table) marshalRow(v any) ([]byte, error) {
+	object, err := marshalObject(v)
+	if err != nil {
+		return nil, err
+	}
 	object = t.correctRow(object, reflect.ValueOf(v))
-	object = escapeReplacedBytes(object, reflect.ValueOf(v))
+	return escapeReplacedBytes(object, reflect.ValueOf(v)), nil
+}
+
+func encodeObject(t *table, keyColumns []string, object []byte) (record, error) {
 	key, missing := appendKey(nil, object, keyColumns)
 	if missing != "" {
 		return record{}, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)

@@ -25,8 +25,9 @@ import (
 
 type row = map[string]any
 
+// options accepts duplicates, which Debian's server cannot prevent. See guarantee_test.go for the default.
 func options(table string, key ...string) clickhouseio.Options {
-	return clickhouseio.Options{URL: ch.URL(), Password: ch.Password, Table: table, Key: key}
+	return clickhouseio.Options{URL: ch.URL(), Password: ch.Password, Table: table, Key: key, AtLeastOnce: true}
 }
 
 func must(t testing.TB, err error) {
@@ -117,6 +118,7 @@ func TestSinkContract(t *testing.T) {
 		mayRepeat := key == nil && ch.IsOld(t)
 		sinktest.Check(t, items, func(t testing.TB) sinktest.Place[item] {
 			o := options(ch.Create(t, definition), key...)
+			o.AtLeastOnce = ch.IsOld(t)
 			return sinktest.Place[item]{
 				Sink: func() sink.Sink[item] {
 					o.MaxRows = o.MaxRows%4 + 1
@@ -456,6 +458,7 @@ func TestFaultsOfAnInsert(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			o := options(ch.Create(t, ch.Appended(t, "id Int64", "ORDER BY id")))
+			o.AtLeastOnce = ch.IsOld(t)
 			o.Client, o.MaxRows = &http.Client{Transport: &faultyTransport{c.fault}}, 200_000
 			prepared, err := prepare(t, o, numbered(150_000)...) // exceeds the server's read buffer
 			must(t, err)

@@ -138,7 +138,8 @@ func readSettings(ctx context.Context, c *client, from string) (map[string]strin
 	return settings, err
 }
 
-func inspect(ctx context.Context, c *client, name string, key []string, documents [][]string, changes *changeLog) (*table, error) {
+// inspect describes a table. The rules have the facts that apply to a whole row.
+func inspect(ctx context.Context, c *client, name string, key []string, rowRules valueRules) (*table, error) {
 	database, name, qualified := strings.Cut(name, ".")
 	if !qualified {
 		database, name = "", database
@@ -200,8 +201,10 @@ func inspect(ctx context.Context, c *client, name string, key []string, document
 	}
 	columns = slices.DeleteFunc(columns, func(c columnInfo) bool { return !c.isWritable() || c.Name == t.version || c.Name == t.deleted })
 	t.columns = indexColumns(columns, func(c columnInfo) converter {
-		rules := valueRules{isKey: slices.Contains(key, c.Name), zone: info.ServerZone, ranges: ranges, documents: documents}
-		rules.changes = changes.of(ctx, name, c.Name)
+		rules := rowRules
+		rules.isKey = slices.Contains(key, c.Name)
+		rules.zone = info.ServerZone
+		rules.ranges = ranges
 		return columnConverter(c.Type, rules.inside(c.Name))
 	})
 	for i, name := range key {

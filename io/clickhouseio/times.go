@@ -87,7 +87,7 @@ func holdsRange(ctx context.Context, c *client, parse string, r timeRange) (bool
 
 var errNotATime = errors.New("the value is not a date or time in ISO 8601; use a time.Time, or NULL for a missing time")
 
-func dateConverter(valid timeRange, rules valueRules) converter {
+func dateConverter(valid timeRange) converter {
 	return func(dst, value []byte) ([]byte, error) {
 		at, _, ok := parseTime(string(textOf(value)))
 		if !ok {
@@ -96,9 +96,6 @@ func dateConverter(valid timeRange, rules valueRules) converter {
 		if !valid.contains(wallClock(at, time.UTC)) {
 			return nil, fmt.Errorf("the year or day is not between %s and %s; use a wider type, or NULL for a missing time",
 				valid.first.Format(time.DateOnly), valid.last.Format(time.DateOnly))
-		}
-		if !rules.isKey && hasTimeOfDay(at) { // the writer rejects such a key
-			rules.changes.report(droppedTimeOfDay)
 		}
 		return strconv.AppendQuote(dst, at.Format(time.DateOnly)), nil
 	}
@@ -143,11 +140,8 @@ func timeConverter(typ string, arguments []string, rules valueRules) converter {
 			return nil, fmt.Errorf("the year or time is not between %s and %s; use a wider type, or NULL for a missing time",
 				valid.first.In(zone).Format(time.RFC3339), valid.last.In(zone).Format(time.RFC3339))
 		}
-		if at.Nanosecond()%tick != 0 {
-			if rules.isKey {
-				return nil, errTruncatedKey
-			}
-			rules.changes.report(truncatedDigits)
+		if rules.isKey && at.Nanosecond()%tick != 0 {
+			return nil, errTruncatedKey
 		}
 
 		// The server applies its own rules for the zone, so that the time reads back unchanged. It cannot parse an offset

@@ -29,8 +29,8 @@ var errTruncatedKey = errors.New("the server would truncate the key, so differen
 type valueRules struct {
 	// isKey rejects values that the server would truncate or round.
 	isKey bool
-	// changes receives the changes that are not rejected.
-	changes *columnChanges
+	// hasSQLNulls rejects null for a type that would store it as an empty value.
+	hasSQLNulls bool
 	// zone is the time zone of a column that names none.
 	zone   string
 	ranges map[string]timeRange
@@ -127,14 +127,12 @@ func converterFor(typ string, rules valueRules) converter {
 			return err == nil && a.Zone() == "" && (a.Is4() || name == "IPv6")
 		})
 	case name == "Date" || name == "Date32":
-		convert = dateConverter(rules.ranges[name], rules)
+		convert = dateConverter(rules.ranges[name])
 	case name == "DateTime" || name == "DateTime64":
 		convert = timeConverter(name, arguments, rules)
 	}
-	if rules.isKey && (name == "String" || name == "FixedString") {
-		convert = validKeyText(convert)
-	} else if name == "String" || name == "FixedString" {
-		convert = rules.changes.reportingReplacedBytes(convert)
+	if name == "String" || name == "FixedString" {
+		convert = validText(convert)
 	}
 	if rules.isDocument() && (name == "String" || name == "FixedString") {
 		convert = quoting(convert)
@@ -145,8 +143,8 @@ func converterFor(typ string, rules valueRules) converter {
 		} else if null == "" {
 			return nil, errors.New("the type is not Nullable; make it Nullable, or replace the value")
 		}
-		if null != "null" {
-			rules.changes.report(emptiedNull)
+		if null != "null" && rules.hasSQLNulls {
+			return nil, errors.New("the type has no NULL; use coalesce to write an empty value instead")
 		}
 		return append(dst, null...), nil
 	}
@@ -323,8 +321,6 @@ func decimalConverter(precision, scale int, rules valueRules) converter {
 			return nil, errors.New("the value is not a number in its range; use a wider type")
 		} else if rules.isKey && after > scale {
 			return nil, errTruncatedKey
-		} else if after > scale {
-			rules.changes.report(truncatedDigits)
 		}
 		return append(dst, value...), nil
 	}

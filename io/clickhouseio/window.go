@@ -94,18 +94,18 @@ func (t *table) checkTokenLifetime(ctx context.Context, c *client, info *tableIn
 	return err
 }
 
-// logWindowRisks is called before the first insert. The server does not show whether it still has a token, so the sink
-// can only name the conditions under which it may not.
-func (w *tableWriter) logWindowRisks(ctx context.Context, t *table) {
-	if len(t.windows) == 0 || w.runsOnce.Load() {
-		return
+// lifetimeWeakness returns the reason why a restart after a long outage repeats rows, or "".
+func (t *table) lifetimeWeakness() string {
+	if len(t.lifetimeRemedies) == 0 {
+		return ""
 	}
-	log := ctxlog.FromContext(ctx).With("table", w.Table)
-	if len(t.lifetimeRemedies) > 0 {
-		log.Warn("a ClickHouse table forgets its inserts in less than a day, so a restart after a longer outage repeats rows",
-			"to do", "run "+strings.Join(t.lifetimeRemedies, "; "))
-	}
-	if !w.hasOpened.Load() {
-		log.Info("repeating the inserts of the restored checkpoint; ClickHouse stores them twice if they have left its deduplication window")
+	return "a replicated table forgets its inserts in less than a day, so a restart after a longer outage repeats rows; run " + strings.Join(t.lifetimeRemedies, "; ")
+}
+
+// logRepeatedInserts is called before the first insert. The server does not show whether it still has a token, so the
+// sink can only name the condition under which it does not.
+func (w *tableWriter) logRepeatedInserts(ctx context.Context, t *table) {
+	if len(t.windows) > 0 && !w.hasOpened.Load() {
+		ctxlog.FromContext(ctx).Info("repeating the inserts of the restored checkpoint; ClickHouse stores them twice if they have left its deduplication window", "table", w.Table)
 	}
 }

@@ -23,7 +23,7 @@ func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["clickhouse"] = &script.Connector{
 			Name: "clickhouse", Write: write, StoresByKey: true, OmitsColumns: true,
-			Options: []string{"url", "table", "user", "max_rows", "max_bytes", "ownership"}, Secrets: []string{"password"},
+			Options: []string{"url", "table", "user", "max_rows", "max_bytes", "at_least_once", "ownership"}, Secrets: []string{"password"},
 		}
 	}
 }
@@ -34,7 +34,7 @@ func write(t *script.Table, out script.Output) error {
 	}
 	o := clickhouseio.Options{
 		URL: t.Required("url"), User: t.Text("user", ""), Password: t.Text("password", ""), Table: t.Text("table", t.Name),
-		MaxRows: t.Int("max_rows", 0), MaxBytes: t.Int("max_bytes", 0),
+		MaxRows: t.Int("max_rows", 0), MaxBytes: t.Int("max_bytes", 0), AtLeastOnce: t.Bool("at_least_once"),
 	}
 	if u, err := url.Parse(o.URL); err == nil && (u.User != nil || u.Query().Has("password")) {
 		// The error has no position, which would show the secret.

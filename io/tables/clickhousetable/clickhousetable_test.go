@@ -33,7 +33,7 @@ func run(t *testing.T, sql string, opts ...streamsql.TableOption) error {
 }
 
 func with(table string) string {
-	return fmt.Sprintf(` WITH (connector = 'clickhouse', url = '%s', table = '%s', user = 'default', password = env('CLICKHOUSE_PASSWORD'), max_rows = 2);`, ch.URL(), table)
+	return fmt.Sprintf(` WITH (connector = 'clickhouse', url = '%s', table = '%s', user = 'default', password = env('CLICKHOUSE_PASSWORD'), max_rows = 2, at_least_once = true);`, ch.URL(), table)
 }
 
 func TestAppend(t *testing.T) {
@@ -57,6 +57,9 @@ func TestThePageMirrorsATable(t *testing.T) {
 	t.Cleanup(func() { ch.Must(t, "DROP TABLE single") })
 
 	script := manual.Replace(t, page.Block("sql", 0), "http://localhost:8123", ch.URL())
+	if ch.IsOld(t) {
+		script = manual.Replace(t, script, "user =", "at_least_once = true, user =")
+	}
 	err := run(t, script, streamsql.PrimaryKey("id"))
 	if got := ch.Must(t, page.Find("then `(SELECT .*)` returns")); err != nil || got != "b\t1" {
 		t.Errorf("got %q, %v", got, err)
@@ -91,6 +94,19 @@ func TestJSONInAndAsAnArray(t *testing.T) {
 	err := run(t, `CREATE TABLE docs (docs jsonb[], words jsonb)`+with(table)+`
 		INSERT INTO docs SELECT ARRAY['"12"'::jsonb, '12'::jsonb], '["12"]'::jsonb FROM orders WHERE id = 1`)
 	if got := ch.Must(t, "SELECT * FROM "+table); err != nil || got != `['"12"','12']`+"\t['12']" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestANullArrayIsRejected(t *testing.T) {
+	table := ch.Create(t, ch.Appended(t, "ids Array(Int64)", "ORDER BY ids"))
+	insert := `CREATE TABLE lists (ids bigint[])` + with(table) + `INSERT INTO lists SELECT %s FROM orders WHERE id = 1`
+	const ids = "CASE WHEN id > 1 THEN ARRAY[id] END"
+	if err := run(t, fmt.Sprintf(insert, ids)); err == nil || !strings.Contains(err.Error(), "use coalesce") {
+		t.Errorf("got %v", err)
+	}
+	err := run(t, fmt.Sprintf(insert, "coalesce("+ids+", ARRAY[]::bigint[])"))
+	if got := ch.Must(t, "SELECT * FROM "+table); err != nil || got != "[]" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -44,6 +44,7 @@ type WriteOptions struct {
 	// Properties are the properties of a new table, such as "write.parquet.compression-codec".
 	Properties map[string]string
 	// AddColumns adds an optional column for each field that an existing table lacks. Otherwise such a field is an error.
+	// Both also apply to a column that is dropped while the job runs.
 	AddColumns bool
 	// CommitInterval is the time for which the rows of successive checkpoints are collected into one snapshot. They
 	// are added earlier if they exceed 256 MiB, and when the job ends or stops. 0 means a snapshot for each checkpoint.

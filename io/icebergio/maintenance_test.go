@@ -156,16 +156,31 @@ func TestColumnIsDroppedAndAddedAgainUnderARunningJob(t *testing.T) {
 		renameColumn(o, "Shelf", "rack")
 		dropColumn(o, "rack")
 		dropColumn(o, "Parts", "element", "Size")
-		p.commit(row{1, "a", nil})
-		p.commit(row{2, "b", nil})
+		first := p.prepare(row{1, "a", nil})
+		wantError(t, p.Commit(ctx, first), "no column for Shelf, Parts.element.Size")
+		second := p.prepare(row{2, "b", []inner{{1, 2}}})
+		wantError(t, p.Commit(ctx, second), "add the column again")
 		addColumn(o, iceberg.StringType{}, "shelf")
 		addColumn(o, iceberg.Int64Type{}, "Parts", "element", "Size")
+		check(p.Commit(ctx, first))
+		check(p.Commit(ctx, second))
 		p.commit(row{3, "c", []inner{{1, 3}}})
 		p.commit(row{4, "d", []inner{{1, 4}}})
 		p.commit(row{5, "e", []inner{{1, 5}}})
-		wantRows(t, o, `{"ID":1,"Parts":null,"shelf":null}`, `{"ID":2,"Parts":null,"shelf":null}`,
+		wantRows(t, o, `{"ID":1,"Parts":null,"shelf":"a"}`, `{"ID":2,"Parts":[{"Keep":1,"Size":2}],"shelf":"b"}`,
 			`{"ID":3,"Parts":[{"Keep":1,"Size":3}],"shelf":"c"}`, `{"ID":4,"Parts":[{"Keep":1,"Size":4}],"shelf":"d"}`,
 			`{"ID":5,"Parts":[{"Keep":1,"Size":5}],"shelf":"e"}`)
+	})
+}
+
+func TestAddColumnsRestoresAColumnThatIsDroppedUnderARunningJob(t *testing.T) {
+	eachUnpartitionedMode(t, func(t *testing.T, o icebergio.WriteOptions) {
+		o.AddColumns = true
+		p := start[item](o)
+		dropColumn(o, "Shelf")
+		p.commit(item{1, "a"})
+		p.commit(item{2, "b"})
+		wantItems(t, o, item{1, "a"}, item{2, "b"})
 	})
 }
 
@@ -176,9 +191,9 @@ func TestColumnIsAddedAgainWithAnotherType(t *testing.T) {
 		second := p.prepare(item{2, "b"})
 		dropColumn(o, "Shelf")
 		addColumn(o, iceberg.Int64Type{}, "Shelf")
-		wantError(t, p.Commit(ctx, first), "add it with the former type, or drop it until")
+		wantError(t, p.Commit(ctx, first), "add it with the former type, or drop it and remove its field")
 		dropColumn(o, "Shelf")
-		check(p.Commit(ctx, first))
+		check(start[struct{ ID int64 }](o).Commit(ctx, first))
 		addColumn(o, iceberg.StringType{}, "Shelf")
 		check(p.Commit(ctx, second))
 		wantRows(t, o, `{"ID":1,"Shelf":null}`, `{"ID":2,"Shelf":"b"}`)

@@ -215,6 +215,9 @@ func (d *destination) commit(ctx context.Context, outputs []output, summary iceb
 		if err != nil || len(pending) == 0 {
 			return err
 		}
+		if err := d.requireColumns(ctx, t); err != nil {
+			return err
+		}
 		if !d.due(pending) {
 			return stage(ctx, t, unstaged)
 		}
@@ -237,8 +240,8 @@ func (d *destination) pending(t *table.Table, outputs []output) (pending, unstag
 			}
 			// A table that was created with the properties of another table must leave that table's rows and files alone.
 			if o.Table != t.Metadata().TableUUID().String() {
-				d.warnForeign.Do(func() {
-					slog.Warn("icebergio: ignoring staged rows of another table, whose properties were copied to this one; the next snapshot removes the copies",
+				d.logForeign.Do(func() {
+					slog.Info("icebergio: ignoring staged rows of another table, whose properties were copied to this one; the next snapshot removes the copies",
 						"table", d.opts.Table, "property", key, "other_table_uuid", o.Table)
 				})
 				continue

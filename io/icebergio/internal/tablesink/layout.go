@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
@@ -87,7 +86,7 @@ func sameLayout(a, b *table.Table) bool {
 }
 
 // adapt returns the header in which each column that was dropped and added again has its new field ID. The encoding of
-// the rows stays valid. A column that is only dropped keeps its ID, so readers ignore its values.
+// the rows stays valid. A column that is only dropped keeps its ID, so readers ignore its values; see requireColumns.
 func (h segmentHeader) adapt(t *table.Table) (segmentHeader, error) {
 	names, err := fieldNamesOf(t)
 	if err != nil {
@@ -184,17 +183,5 @@ func adaptType(field, column iceberg.Type, replaced bool, names fieldNames) (_ i
 		}
 	}
 	return nil, fmt.Errorf("it was dropped and added again with the type %v, but uncommitted rows have the type %v; "+
-		"add it with the former type, or drop it until the job has committed those rows", column, field)
-}
-
-// droppedColumns lists the columns of the header that the table lacks.
-func (h segmentHeader) droppedColumns(t *table.Table) string {
-	var dropped []string
-	for _, l := range newShredder(h.Schema.Fields()).leaves {
-		if _, found := t.Schema().FindFieldByID(l.ID); !found {
-			name, _ := h.Schema.FindColumnName(l.ID)
-			dropped = append(dropped, name)
-		}
-	}
-	return strings.Join(dropped, ", ")
+		"add it with the former type, or drop it and remove its field until the job has committed those rows", column, field)
 }

@@ -19,12 +19,7 @@ import (
 	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
-	"github.com/millrace/millrace/model/warning"
 )
-
-var columnDropped = warning.Define("iceberg-column-dropped", warning.Changed,
-	"The values of a column are discarded, because it was dropped from the Iceberg table.",
-	"Add the column again, or remove its field before the job restarts.")
 
 // A destination is the part of the sink that does not depend on the element type. It takes encoded rows (rows.go).
 type destination struct {
@@ -37,8 +32,8 @@ type destination struct {
 	newSchema *iceberg.Schema
 	newSpec   iceberg.PartitionSpec
 
-	latest      atomic.Pointer[table.Table] // as the last commit loaded it; writers follow it without waiting for mu
-	warnForeign sync.Once
+	latest     atomic.Pointer[table.Table] // as the last commit loaded it; writers follow it without waiting for mu
+	logForeign sync.Once
 
 	mu          sync.Mutex // guards the fields below, and serializes changes to the table
 	openWriters int
@@ -115,7 +110,6 @@ func (d *destination) wrap(err error) error {
 // commit interval, it writes them to segments (staged.go). Otherwise it writes the table's Parquet files.
 type writer struct {
 	*destination
-	jobCtx     context.Context // receives data warnings
 	table      *table.Table
 	columns    segmentHeader
 	series     *series
@@ -136,7 +130,7 @@ func (d *destination) open(ctx context.Context, shard sink.Shard) (*writer, erro
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	w := &writer{destination: d, jobCtx: ctx}
+	w := &writer{destination: d}
 	var header *segmentHeader
 	if err := retry(ctx, func() (err error) { w.table, header, err = d.ensureTable(ctx); return err }); err != nil {
 		return nil, err
@@ -183,13 +177,8 @@ func (w *writer) follow() {
 	if t == nil || t.Metadata().TableUUID() != w.table.Metadata().TableUUID() || sameLayout(t, w.table) {
 		return
 	}
-	columns, err := w.columns.adapt(t)
-	if err != nil || w.use(t, w.files.store, columns) != nil {
-		return
-	}
-	if dropped := columns.droppedColumns(t); dropped != "" {
-		columnDropped.Report(w.jobCtx, w.opts.Table, dropped).Warn("icebergio: columns were dropped from the table, so their values are discarded; add the columns again, or remove their fields before the job restarts",
-			"table", w.opts.Table, "columns", dropped)
+	if columns, err := w.columns.adapt(t); err == nil {
+		_ = w.use(t, w.files.store, columns)
 	}
 }
 

@@ -72,4 +72,6 @@ func TestProgramsShareTheWorkOnKafka(t *testing.T) {
 	run(ExitUsage, "does not support -state-dir or -parallelism", "-state-dir=s", "-parallelism=2")
 	run(ExitUsage, "needs a name", "-app=")
 	run(ExitUsage, "each process would do all the work", "-runner=direct")
+	write("added.log", "more\n")
+	run(ExitFailed, "does not read 1 file added or changed")
 }

@@ -110,12 +110,13 @@ var Table = []Layer{
 	{Packages: []string{"internal/runner/diagnostics"}, Only: []string{"internal/util/datawarning", "model", "model/source", "internal/util/timestats", "internal/util/plural", "internal/util/stalls", "internal/util/typename", "triggers", "internal/plan", "internal/state/lineage", "internal/engine", "runners"}}, // independent of any specific runner
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                                                   // independent of any specific runner
 	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/sinkcontract/mirror", "internal/sourcecontract/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
+	{Packages: []string{"internal/runner/newerfiles"}, Only: []string{"model", "model/source", "internal/engine", "internal/util/plural"}},
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/runner/outagewait"}, Only: []string{"model", "model/source", "internal/util/outage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/diagnostics", "runners/restart"}},
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "internal/util/buildinfo", "runners"}},                                                                       // depends on reports, not on specific runners
 	{Packages: []string{"runners/status"}, Only: []string{"model", "internal/util/buildinfo", "internal/util/httplimit", "runners", "internal/runner/trace", "runners/metrics"}}, // depends on reports and query results, not on specific runners
-	{Packages: []string{"internal/runner/poison"}, Only: []string{"model", "internal/engine", "internal/runner/totals"}},                                                         // independent of quarantine storage
+	{Packages: []string{"internal/runner/poison"}, Only: []string{"model", "internal/plan", "internal/engine", "internal/runner/totals"}},                                        // independent of quarantine storage
 	{Packages: []string{"internal/runner/failingrows"}, Only: []string{"internal/runner/poison", "internal/runner/totals", "model", "internal/plan", "internal/engine", "internal/state/lineage"}},
 	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}}, // independent of the scheduler
 	{ // independent of storage, commits and requests

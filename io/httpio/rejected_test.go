@@ -143,8 +143,8 @@ func TestAStoredElementThatCannotBeEncodedIsQuarantinedOnRequest(t *testing.T) {
 			}
 
 			err = commit(rejection.NoRows)
-			if err == nil || !strings.Contains(err.Error(), "the row with the ID events-") || !strings.Contains(err.Error(), "-quarantine-after 1") {
-				t.Fatalf("got the error %v, want the element's ID and the remedy", err)
+			if err == nil || !strings.Contains(err.Error(), "encoding the element") || strings.Contains(err.Error(), `"bad"`) || !strings.Contains(err.Error(), "-quarantine-after 1") {
+				t.Fatalf("got the error %v, want the cause and the remedy", err)
 			}
 			if err := commit(rejection.InvalidRows); err != nil {
 				t.Fatal(err)

@@ -66,7 +66,7 @@ func TestAStoredElementWhoseKeyFunctionPanicsIsQuarantinedOnRequest(t *testing.T
 	}
 
 	err := commit(rejection.NoRows)
-	if err == nil || !strings.Contains(err.Error(), `the row "x"`) || !strings.Contains(err.Error(), "-quarantine-after 1") {
+	if err == nil || !strings.Contains(err.Error(), "the row with the ID words-") || !strings.Contains(err.Error(), "-quarantine-after 1") {
 		t.Fatalf("got the error %v, want the row and the remedy", err)
 	}
 	if err := errors.Join(commit(rejection.InvalidRows), commit(rejection.NoRows)); err != nil {

@@ -78,7 +78,7 @@ func TestAStoredMessageThatCannotBeSentIsQuarantinedOnRequest(t *testing.T) {
 		}
 
 		err = commit(rejection.NoRows)
-		for _, want := range []string{cause, bad, "-quarantine-after 1"} {
+		for _, want := range []string{cause, "rejects the row with the key", "-quarantine-after 1"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Fatalf("got the error %v, want %q", err, want)
 			}

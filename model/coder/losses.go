@@ -36,7 +36,15 @@ func (c *schemaComparison) guessRenames(path string, stored, current *schemaNode
 	for _, anyPosition := range []bool{false, true} {
 		for i, f := range current.fields {
 			for j, g := range stored.fields {
-				if from[i] < 0 && (anyPosition || i == j) && !slices.Contains(from, j) && checkMigratable(compareStrictly(g.node, f.node)) == nil {
+				if from[i] >= 0 || !anyPosition && i != j || slices.Contains(from, j) {
+					continue
+				}
+
+				// A number that takes the place of another probably continues it, even if the values cannot be converted.
+				_, wasNumber := numericKinds[g.node.kind]
+				_, isNumber := numericKinds[f.node.kind]
+				replacesNumber := i == j && wasNumber && isNumber
+				if replacesNumber || checkMigratable(compareStrictly(g.node, f.node)) == nil {
 					from[i], c.renameHints[joinFieldPath(path, f.name)] = j, g.name
 				}
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/internal/runner/newerfiles"
 	"github.com/millrace/millrace/internal/runner/outagewait"
 	"github.com/millrace/millrace/internal/sinkcontract/linked"
 	"github.com/millrace/millrace/internal/state/msglog"
@@ -24,6 +25,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/runners/restart"
 )
 
@@ -167,9 +169,25 @@ func (j *job) openAndRun(ctx context.Context) error {
 		return keygroup.MarkPermanent(fmt.Errorf("%s was reset and started again while this worker was paused or disconnected; the new application needs no repair: restart this worker to join it", a.App))
 	}
 	if e == nil && !j.processedElement.Load() {
+		if err == nil {
+			err = j.rejectNewerFiles(ctx, all)
+		}
 		j.logExitWithoutElements(err, len(all) == 1)
 	}
 	return err
+}
+
+// rejectNewerFiles returns an error if an application that had already finished has files that it has not read.
+func (j *job) rejectNewerFiles(ctx context.Context, all []*versions.Version) error {
+	firstStart := all[0].Recorded
+	if firstStart.IsZero() || all[len(all)-1].Drained {
+		return nil
+	}
+	var errs []error
+	for _, n := range j.pipeline.Nodes() {
+		errs = append(errs, newerfiles.Of(ctx, n, firstStart, firstStart).Err(n, "another -app"))
+	}
+	return errors.Join(errs...)
 }
 
 // logExitWithoutElements logs advice when a worker exits without having processed an element.

@@ -117,6 +117,7 @@ func (a *application) readPlansTopic(ctx context.Context) (all []*versions.Versi
 			all = nil
 			first = r.Offset
 		}
+		v.Recorded = r.Timestamp
 		all = append(all, v)
 		a.advanceVersionsTopicEnd(r.Offset + 1)
 		return nil

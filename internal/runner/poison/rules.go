@@ -7,6 +7,7 @@ package poison
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 )
 
@@ -264,6 +266,9 @@ func describeElement(r *Rule, v reflect.Value) ElementDescription {
 		}
 	}
 	n.Element, n.Text = formatElement(v)
+	if plan.OperatorOf(r.Node) != nil { // JSON shows only the bytes of an encoded SQL row
+		n.Text = fmt.Sprintf("%+v", v.Interface())
+	}
 	return n
 }
 

@@ -46,6 +46,12 @@ CREATE MATERIALIZED VIEW shares AS SELECT 1 AS id, sum(100 / n) AS total FROM t 
 	job.AwaitOutput("an element is quarantined")
 	job.Stop()
 	wantPrivate(t, state)
+
+	records, err := filepath.Glob(filepath.Join(state, "set-aside", "*.jsonl"))
+	sqljob.Must(t, err)
+	record, err := os.ReadFile(records[0])
+	sqljob.Must(t, err)
+	sqljob.Contains(t, string(record), `"text":`, "(0)")
 }
 
 func TestOnlyItsOwnerCanReadTheSavepointOfAnApplication(t *testing.T) {

@@ -240,7 +240,7 @@ func (d *directorySaver) Resume() (resumed, ended bool, err error) {
 		err = d.removeUncommittedOutput()
 	}
 	if err == nil && from.Finished {
-		err = d.rejectIgnoredInput()
+		err = d.checkFinishedJob()
 	}
 	if err == nil && from.Finished {
 		d.Log.Info("the pipeline has already finished; remove the state directory to run it again", "dir", d.Dir)

@@ -11,6 +11,7 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/resolved"
@@ -65,6 +66,9 @@ type Version struct {
 	From string `json:"from,omitempty"`
 	// Level is the format level that a release must know to run the application; see levels.go.
 	Level int `json:"level,omitempty"`
+
+	// Recorded is the timestamp of the record, or zero if the version is not recorded yet.
+	Recorded time.Time `json:"-"`
 
 	neededLevel  int               // the level that this version's own pipeline needs; not stored
 	currentNames map[string]string // for the transforms in Description, or nil; not stored

@@ -308,17 +308,34 @@ func TestANewTemporalJoinIsFilledFromTheStoredTable(t *testing.T) {
 	}
 }
 
-func TestATemporalJoinThatCannotBeFilledIsReported(t *testing.T) {
+func TestATemporalJoinThatCannotBeFilledIsRefused(t *testing.T) {
 	const first = "INSERT INTO out SELECT a.shop FROM a JOIN t FOR SYSTEM_TIME AS OF a.at ON t.id = a.id WHERE t.cents < 0;"
 	j := newScriptJob(t)
 	j.add("t", Order{1, "x", 1, at(1)}, Order{9, "", 1, at(100)})
 	j.want("", first)
-	j.wantText(j.diff(first+asOfJoin).String(), "it finds no version of a key until the key changes", "a table with a new name")
+	j.refuses(first+asOfJoin, "would find no version of a key until the key changes", "the same table under a new name", `-allow-partial "other"`)
 
 	j.tables += "CREATE TABLE u (id bigint PRIMARY KEY, shop text, cents bigint, at timestamptz, WATERMARK FOR at AS at) WITH (connector = 'log');"
 	j.add("u", j.logs["t"]...)
 	j.add("a", Order{1, "", 0, at(10)}, Order{1, "", 0, at(50)})
 	j.want("other: 1 x", first+strings.Replace(asOfJoin, "t FOR SYSTEM_TIME AS OF a.at", "u FOR SYSTEM_TIME AS OF a.at t", 1))
+}
+
+func TestAnExemptTemporalJoinFindsOnlyLaterVersions(t *testing.T) {
+	const first = "INSERT INTO out SELECT a.shop FROM a JOIN t FOR SYSTEM_TIME AS OF a.at ON t.id = a.id WHERE t.cents < 0;"
+	j := newScriptJob(t)
+	j.add("t", Order{1, "x", 1, at(1)})
+	j.want("", first)
+
+	j.checkpoints.AllowPartial = "other"
+	j.wantText(j.diff(first+asOfJoin).String(), "partial: it is new, and would find no version")
+	j.add("t", Order{2, "y", 1, at(5)}, Order{9, "", 1, at(100)})
+	j.add("a", Order{1, "", 0, at(10)}, Order{2, "", 0, at(10)}, Order{1, "", 0, at(50)})
+	j.want("other: 1 NULL; other: 2 y", first+asOfJoin)
+
+	j.checkpoints.AllowPartial = ""
+	j.add("a", Order{2, "", 0, at(60)})
+	j.want("other: 1 NULL; other: 1 NULL; other: 2 y", first+asOfJoin)
 }
 
 func TestANewTemporalJoinIsFilledFromATableWithoutDeletions(t *testing.T) {

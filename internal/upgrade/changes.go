@@ -197,10 +197,16 @@ func (u *planner) checkNames(flag string, names []string) {
 		if flag != "-rebuild" && strings.HasSuffix(name, bufferSuffix) {
 			continue
 		}
+
+		// The runner applies this name, when sinks wait for the source to load.
+		isNamedSource := func(n *Node) bool { return isSource(n) && n.Name == name }
+		if flag != "-rebuild" && slices.ContainsFunc(u.job.Nodes, isNamedSource) {
+			continue
+		}
 		if !slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
 			edit, _ := u.boundedEdit(in)
 			bounded := edit != nil || slices.ContainsFunc(in.Labels, isSelection) // a restart may repeat the flag
-			mayBePartial := bounded || aggregatesWindows(in.Node)
+			mayBePartial := bounded || aggregatesWindows(in.Node) || in.HoldsVersions
 			return (in.isFromTable() || mayBePartial && flag != "-rebuild") && slices.ContainsFunc(in.Edges, func(e Consumer) bool {
 				return isNamedBy(e.Node, []string{name}) && (flag == "-rebuild" || e == in.Consumer)
 			})

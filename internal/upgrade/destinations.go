@@ -70,21 +70,14 @@ func (s subject) hasMovedDestination() bool {
 
 // hasMovedWithRows reports whether the user states that the rows have been copied, which workers cannot do themselves.
 func (s subject) hasMovedWithRows() bool {
-	if s.trustsDestinations() {
-		return true
-	}
 	return !s.can.MovesState && s.can.AllowChangedIO && s.savedTransforms[s.in.Node.Name].Description != s.in.Node.Description
 }
 
 // hasOtherDestinationKey reports whether a mirror has other key columns than before, as after a column is added to the
 // primary key or renamed.
 func (s subject) hasOtherDestinationKey() bool {
-	return isRekeyed(s.savedTransforms[s.in.Node.Name], s.in.Node) && !s.trustsDestinations()
+	return isRekeyed(s.savedTransforms[s.in.Node.Name], s.in.Node)
 }
-
-// trustsDestinations reports whether a changed destination is assumed to have the rows, like a copied table or one with a
-// renamed key column. A restore on Flink can neither check that nor fill the destination, so it only warns.
-func (s subject) trustsDestinations() bool { return s.can.ForSavepoint }
 
 // needsComparison reports whether the destination of a mirror may have rows that its ledger does not account for.
 func (u *planner) needsComparison(in *Input) bool {

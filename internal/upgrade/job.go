@@ -73,6 +73,8 @@ type Node struct {
 	StartsWithSnapshot bool
 	// RereadsNewFields is set for a source that reads its table again when its row type gains a field.
 	RereadsNewFields bool
+	// UnstoredJoinColumns has the columns of an SQL table that temporal joins use, and that the old job has not stored.
+	UnstoredJoinColumns []string
 
 	IsSink, TakesUpserts bool
 	// HasOwnName is set for a sink with a name of its own, such as a sink of sqlio.

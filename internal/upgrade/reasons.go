@@ -6,8 +6,6 @@ const (
 	renameQueryAdvice   = "undo the edit; or give new names to the query (its view, its target table or its name in Go)"
 	renameInputsAdvice  = " and to any bounded table or Go source that it reads, and start once with -allow-dropped-state; " +
 		"or accept results that may be wrong (-allow-partial %q)"
-	missedVersions = "it finds no version of a key until the key changes, because it cannot be filled from a stored table; " +
-		"to read all versions again, read them from a "
 	upgradeCommand  = `stop the workers, and run "millrace upgrade -dir DIR OLD [flags] -- NEW [flags]" with the command lines of an old and a new worker`
 	upgradeOrAccept = "workers do not rebuild state; " + upgradeCommand + "; or accept results that may be wrong "
 	orAcceptWindows = "or accept incomplete first windows (-allow-partial %q)"
@@ -132,7 +130,15 @@ var (
 	OmitsInputUntil   = newReason("its results omit the input from before the upgrade, which has timestamps up to %s")
 	WithholdsWindows  = newReason("its results are complete for windows that start after %s; earlier windows are withheld")
 	IncompleteWindows = newReason("its results are complete only for windows that start after %s")
-	MissedVersions    = newReason(missedVersions + "source with a new name").inSQL(missedVersions + "table with a new name")
+
+	// Temporal joins.
+	WouldMissVersions    = newReason("it is new, and would find no version of a key until the key changes")
+	UsesUnstoredColumns  = newReason("it uses columns that the job has not stored (%s), so an event from before the table is read again may find no row")
+	StoreColumnsAdvice   = newReason("first run the former script with a materialized view that uses the columns")
+	OrAcceptMissesAdvice = newReason("%s; or accept that events find no row (-allow-partial %q)")
+
+	RereadVersionsAdvice = newReason("read the versions from a source with a new name, which reads its input again").
+				inSQL("join with the same table under a new name, which reads its input again")
 
 	// Incomplete windows.
 	CannotWithhold = newReason("it is new, so its open windows lack the input from before the upgrade, and this runner cannot withhold their results")
@@ -240,7 +246,6 @@ var (
 	DestinationGetsChanges = newReason("its destination was %s, and is now %s, which receives only the rows that change from now on")
 	DestinationNeedsRows   = newReason("its destination was %s, and is now %s, which must receive all rows")
 	WouldMissRows          = newReason("it is new, and would miss the existing rows of %s")
-	WouldMissVersions      = newReason("it is new, and would find no version of a key until the key changes")
 	Rewired                = newReason("its input came from %s, and now comes from %s")
 	OriginEdited           = newReason("its input comes from %s, whose columns or definition have changed")
 	NotRebuilt             = newReason("%s; it is not rebuilt, and its results may be wrong")
@@ -301,6 +306,8 @@ var (
 	SavepointWasUnverified       = newReason("an earlier deployment could not be checked for edits")
 	StartWithoutSavepointAdvice  = newReason("start without the savepoint and read the input again; " +
 		"to accept the results as they are, restore with -allow-partial %q (distributed.Runner.AllowPartial)")
+	CopyRowsAdvice = newReason("this runner cannot fill a destination; undo the edit; or start without the savepoint and read the input again; " +
+		"or copy the rows, and restore with -allow-partial %q (distributed.Runner.AllowPartial)")
 	SavepointIsUnreadable    = newReason("the state %s in the savepoint cannot be read: %s")
 	SavepointHasRenamedField = newReason("a field seems to have been renamed, and would lose its values: %s; " +
 		"if they may be lost, allow it (-allow-dropped-state, or distributed.Runner.AllowDropped)")

@@ -67,13 +67,19 @@ func (s subject) reportDestination() {
 		return
 	}
 	c := s.changeOf(n)
-	if !s.needsAllRows() || s.allowsPartial(n) {
+
+	// Flink reports a partial result only in the logs of its workers, so there even the mirror of a stream needs consent.
+	isRefused := s.needsAllRows() || s.can.ForSavepoint
+	if !isRefused || s.allowsPartial(n) {
 		c.Partial = note(DestinationGetsChanges, *saved.Destination, *n.Destination)
 		return
 	}
 
 	c.refuse(note(DestinationNeedsRows, *saved.Destination, *n.Destination), s.upgradeAdvice(n))
-	if saved.Description != n.Description {
+	switch {
+	case s.can.ForSavepoint:
+		c.Remedy = note(CopyRowsAdvice, Text(n.flagName()))
+	case saved.Description != n.Description:
 		c.Remedy = note(UpgradeMirrorAdvice)
 	}
 }

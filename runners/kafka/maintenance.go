@@ -181,7 +181,7 @@ func (j *job) compatibleRestoreCheckpoint(ctx context.Context) (*savepoints.Loca
 	if from == nil {
 		return nil, err
 	}
-	if err := errors.Join(from.Diff.Err(a.AllowDropped), from.Check(a.KeyGroups), from.CheckNotInUse()); err != nil {
+	if err := errors.Join(from.CheckFallback(), from.Diff.Err(a.AllowDropped), from.Check(a.KeyGroups), from.CheckNotInUse()); err != nil {
 		return nil, errors.Join(fmt.Errorf("restoring %s: %w", a.Restore, err), from.Close())
 	}
 	return from, nil

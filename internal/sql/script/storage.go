@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/naming"
@@ -27,7 +28,17 @@ type storage struct {
 	used []bool
 	// hasVersions is set if a temporal join reads the table.
 	hasVersions bool
+	// unstoredJoinColumns has the columns that such joins use, and that the job has not stored so far.
+	unstoredJoinColumns []string
 }
+
+// widenedForJoin lets an upgrade refuse the temporal joins that need the past values of new columns.
+type widenedForJoin struct {
+	stages.Annotation
+	columns []string
+}
+
+func (w widenedForJoin) UnstoredJoinColumns() []string { return w.columns }
 
 // chooseStorages plans the script once, to learn how it uses its tables. The job is zero if it is unknown.
 func (r *resolver) chooseStorages(job resolved.StoredJob) {
@@ -55,11 +66,12 @@ func (r *resolver) chooseStorages(job resolved.StoredJob) {
 		if !isStoredOnce {
 			continue
 		}
-		if missing := t.joinedColumnsOutside(l); missing != nil {
-			job.Log.Warn("FOR SYSTEM_TIME AS OF uses columns that the job has not stored, so an event from before the table is read again may find no row",
-				"table", name, "columns", missing, "to do", "if those events matter, first run the former script with a materialized view that uses the columns")
+		s.storages[name] = &storage{
+			layout:              l.widenedFor(t.Table),
+			used:                t.Used,
+			hasVersions:         t.queried.JoinedAsOf != nil,
+			unstoredJoinColumns: t.joinedColumnsOutside(l),
 		}
-		s.storages[name] = &storage{layout: l.widenedFor(t.Table), used: t.Used, hasVersions: t.queried.JoinedAsOf != nil}
 		s.schemas[name] = t.schema // the server's columns may change meanwhile
 	}
 }
@@ -149,6 +161,7 @@ func (t *declaredTable) readStored(p *model.Pipeline, name string) (plan.Input, 
 		d.ValueColumns = labels
 	}
 	first := logical.Schema{Name: t.Name, Columns: t.storage.firstColumns, Key: t.keyIn(t.storage.firstColumns)}
+	firstNode := len(p.Nodes())
 	rows, versions, err := t.connector.ReadTable(p, narrow, StoredUse{
 		Name:          name,
 		Options:       []model.Option{naming.TableRows(first, t.signature), showColumns},
@@ -159,6 +172,11 @@ func (t *declaredTable) readStored(p *model.Pipeline, name string) (plan.Input, 
 		return plan.Input{}, err
 	}
 	t.attachSchema(p)
+	if columns := t.storage.unstoredJoinColumns; columns != nil {
+		for _, n := range p.Nodes()[firstNode:] {
+			stages.Annotate(n, widenedForJoin{columns: columns})
+		}
+	}
 
 	stored := &plan.StoredTable{Rows: rows, Versions: versions, Columns: narrow.Columns, MinWidth: t.storage.firstWidth}
 	return stored.Input(t.Columns), nil

@@ -1,8 +1,11 @@
 package checkpoint
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
-// A Fallback describes a state directory whose latest checkpoint is missing or corrupt.
+// A Fallback describes a state directory or storage location whose latest checkpoint is missing or corrupt.
 type Fallback struct {
 	// To is the checkpoint that would be restored instead, or nil for a start from scratch.
 	To *Manifest
@@ -23,13 +26,16 @@ func (s *Store) checkFallback(notes []commitRecord, leftovers []string) error {
 		isFallback = hadCommitted(notes, leftovers)
 	} else {
 		fallback.To = s.baseCheckpoint.manifest
-		for _, committed := range notes {
-			isFallback = isFallback || committed.id > s.baseCheckpoint.id
-		}
+		isFallback = isFallback || hasCommittedAfter(notes, s.baseCheckpoint.id)
 	}
 
 	if !isFallback || s.opts.AcceptFallback == nil {
 		return nil
 	}
 	return s.opts.AcceptFallback(fallback)
+}
+
+// hasCommittedAfter reports whether the records mention a checkpoint that is newer than the given one.
+func hasCommittedAfter(notes []commitRecord, id uint64) bool {
+	return slices.ContainsFunc(notes, func(n commitRecord) bool { return n.id > id })
 }

@@ -74,6 +74,8 @@ type CopySource struct {
 	checkpoint *storedCheckpoint
 	// Manifest is the manifest of the checkpoint.
 	Manifest *Manifest
+	// Fallback is nil unless a state directory has had a newer checkpoint. It is always nil for a checkpoint's own path.
+	Fallback *Fallback
 	// Skipped and SinksCommitted have the same meaning as in [Inspection].
 	Skipped             []SkippedCheckpoint
 	SinksCommitted      bool
@@ -94,6 +96,7 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 	path = fs.PathJoin(path) // cleans the path
 	d := directory{fs, path}
 	var found []*storedCheckpoint
+	var commits []commitRecord
 	if _, err := fs.Stat(d.join(manifestFileName)); err == nil {
 		name := fs.PathBase(path)
 		d.path = fs.PathDir(fs.PathDir(path))
@@ -114,7 +117,13 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 			return nil, err
 		}
 		if used {
-			if found, _, err = d.listCheckpoints(); err != nil {
+			// Read the records first, because a running job may add a checkpoint that the listing lacks.
+			commits, err = d.readCommitRecords()
+			if err != nil {
+				return nil, err
+			}
+			found, _, err = d.listCheckpoints()
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -127,9 +136,15 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 		return nil, errors.New("no checkpoint found; specify a checkpoint's directory, or a state directory that has checkpoints")
 	}
 	c := &CopySource{directory: d, checkpoint: base, Manifest: base.manifest, Skipped: skipped}
+	if len(skipped) > 0 || hasCommittedAfter(commits, base.id) {
+		c.Fallback = &Fallback{To: base.manifest}
+	}
 	c.SinksCommitted, c.sinksWithLostOutput, err = d.commitStatus(base)
 	return c, err
 }
+
+// Path returns the checkpoint's own directory.
+func (c *CopySource) Path() string { return c.join(checkpointsDirName, c.checkpoint.dir) }
 
 // CheckNotInUse returns an error if a process has the checkpoint's state directory open.
 func (c *CopySource) CheckNotInUse() error {

@@ -26,6 +26,8 @@ type Checkpoint struct {
 	Manifest *checkpoint.Manifest
 	// SinksCommitted is set if the sinks had committed the checkpoint's output; see [checkpoint.Inspection].
 	SinksCommitted bool
+	// Fallback is nil unless a newer checkpoint is corrupt. It is always nil for a checkpoint that a selector names.
+	Fallback *checkpoint.Fallback
 }
 
 // ParseURL splits a URL into the bucket URL and the fragment. The fragment selects a checkpoint by its ID or by its
@@ -101,6 +103,9 @@ func (p bucketPrefix) newestIntactCheckpoint(ctx context.Context, names []string
 				return nil, nil, fmt.Errorf("checkpoint %d: %w: the state has %d, but the pipeline requests %d", s.Manifest.ID, checkpoint.ErrKeyGroupCountChanged, s.Manifest.KeyGroups, keyGroups)
 			}
 			if err == nil {
+				if broken != nil && selector == "" {
+					s.Fallback = &checkpoint.Fallback{To: s.Manifest}
+				}
 				return s, nil, nil
 			}
 			var corruption corruptionError

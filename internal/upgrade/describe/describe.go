@@ -138,6 +138,9 @@ func addSQL(out *upgrade.Node, n *model.Node) {
 	if f, ok := annotationOf[SidedFilters](n); ok {
 		out.FiltersBySide = f.FiltersBySide()
 	}
+	if t, ok := annotationOf[WidenedForJoin](n); ok {
+		out.UnstoredJoinColumns = t.UnstoredJoinColumns()
+	}
 	if o == nil || out.IsStateless {
 		return
 	}

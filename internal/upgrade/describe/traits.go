@@ -97,6 +97,9 @@ type RejectedRows interface{ CollectsRejectedRows() }
 // SidedFilters annotates a transform of SQL with the value of [upgrade.Node.FiltersBySide].
 type SidedFilters interface{ FiltersBySide() []string }
 
+// A WidenedForJoin annotates the transforms of an SQL table that gains columns for a temporal join.
+type WidenedForJoin interface{ UnstoredJoinColumns() []string }
+
 func annotationOf[A any](n *model.Node) (none A, found bool) {
 	for _, annotation := range n.Functions {
 		if a, ok := annotation.(A); ok {

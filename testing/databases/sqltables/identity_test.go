@@ -200,7 +200,22 @@ func TestWideningGivesNoEventALaterValue(t *testing.T) {
 	j.create(sumCents, "a:30 b:40")
 	j.sellThen("UPDATE t SET tax = 5 WHERE id = 1")
 	j.sellThen("UPDATE t SET tax = 6 WHERE id = 1")
-	sqljob.Contains(t, j.runUntil(sumCents+taxEvents, "1: 3:5", j.priced), "may find no row")
+	j.start(sumCents+taxEvents).Fails("has not stored (tax)", "a materialized view", `-allow-partial "priced"`)
+	sqljob.Contains(t, j.runUntil(sumCents+taxEvents, "1: 3:5", j.priced, "-allow-partial=priced"), "may find no row")
+}
+
+func TestATemporalJoinCanUseAColumnThatAViewHasAdded(t *testing.T) {
+	const view = "; CREATE MATERIALIZED VIEW tax_total AS SELECT sum(tax) FROM t"
+	j := newEditedJob(t, "t", "")
+	j.create(sumCents+priceEvents, "a:30 b:40")
+
+	// An edit of an existing join needs the past values too.
+	taxEvents := strings.Replace(priceEvents, "cents", "tax", 1)
+	j.start(sumCents+taxEvents, "-allow-dropped-state").Fails("has not stored (tax)")
+
+	j.runUntil(sumCents+priceEvents+view+sumTax, "a:3 b:4", j.taxes)
+	j.sellThen("UPDATE t SET tax = 5 WHERE id = 1")
+	j.runUntil(sumCents+taxEvents+view+sumTax, "1:1", j.priced, "-allow-dropped-state")
 }
 
 func TestAddingATemporalJoinKeepsTheTable(t *testing.T) {

@@ -2,10 +2,14 @@ package upgrades
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/restart"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -127,5 +131,42 @@ func TestASinkWaitsForATableThatAnEarlierEditHasAdded(t *testing.T) {
 	w.add("regions", 2, 0)
 	w.runner.Checkpoints.AllowDropped = true
 	w.mustRun(joined(false))
+	w.wantWrites(thirdOrderDeleted)
+}
+
+// loadUntilLogged is like [world.runUntilLogged], for a version with several sources.
+func (w *world) loadUntilLogged(build func(*model.Pipeline), text string) {
+	w.t.Helper()
+	w.log.Reset()
+	job := w.runner.Start(w.context(), w.prepare(build))
+	isLogged := func() bool {
+		w.log.Lock()
+		defer w.log.Unlock()
+		return strings.Contains(w.log.String(), text)
+	}
+	for !isLogged() {
+		select {
+		case <-job.Done():
+			w.t.Fatalf("the job has ended without logging %q:\n%s", text, w.log.String())
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	job.Stop()
+	if _, err := job.Wait(); err != runners.ErrStopped {
+		w.t.Fatal(err)
+	}
+}
+
+func TestSinksAreNotCorrectedFromAPresumedLoad(t *testing.T) {
+	w, joined := newJoinedWorld(t)
+	w.runner.Checkpoints.Timeout = time.Second
+	w.runner.Restart = restart.FixedDelay{Attempts: 100} // a checkpoint may time out on a busy machine
+	w.add("regions", 1, 0)
+	w.loadUntilLogged(joined(true), "-allow-partial 'regions'")
+	w.wantWrites()
+
+	w.runner.Checkpoints.AllowPartial = "regions"
+	w.add("regions", 2, 0)
+	w.loadUntilLogged(joined(true), "the upgrade is complete")
 	w.wantWrites(thirdOrderDeleted)
 }

@@ -15,10 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
-	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/datawarning"
-	"github.com/millrace/millrace/internal/warncode"
-	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/quarantine"
@@ -137,23 +134,6 @@ func (d *directorySaver) rejectScriptedSources() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// acceptFallback refuses to repeat the output of sinks, unless the user has allowed that.
-func (d *directorySaver) acceptFallback(f checkpoint.Fallback) error {
-	isSink := func(n *model.Node) bool {
-		_, ok := n.Spec.(engine.SinkSpec)
-		return ok
-	}
-	if !slices.ContainsFunc(d.Plan.Pipeline.Nodes(), isSink) {
-		return nil
-	}
-	if !d.AllowRepeatedOutput {
-		return permanentError{fmt.Errorf("%v, and its sinks would commit results a second time; restore the directory from a backup, "+
-			"or start once with -allow-repeated-output (millrace.Options.AllowRepeatedOutput) and remove the duplicates from destinations that append", f)}
-	}
-	warncode.OutputRepeated.Report(ctxlog.WithLogger(d.Context, d.Log)).Warn("sinks commit results a second time, because -allow-repeated-output is set", "cause", f.String())
-	return nil
 }
 
 // checkCompatibility rejects a checkpoint that the pipeline cannot resume from, before the directory is modified.

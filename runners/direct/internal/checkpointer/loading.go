@@ -2,7 +2,9 @@ package checkpointer
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -27,6 +29,8 @@ type sourceLoad struct {
 	endsAttempt   bool
 	isComplete    bool
 	start, warnAt time.Time
+	// adviseAt is the earliest time of the next warning about sources that do not confirm their load.
+	adviseAt time.Time
 	// drains wait for that attempt.
 	drains []controlRequest
 }
@@ -83,18 +87,36 @@ func (l *sourceLoad) observe(x *scheduler.PendingCheckpoint, c Config) {
 		}
 	}
 
+	// A source without a size that never waits may be busy, or still loading. A correction would delete its unread rows.
+	isOverdue := loading == nil && now.Sub(l.start) >= c.Timeout
+	awaited := slices.DeleteFunc(slices.Clone(unconfirmed), func(name string) bool { return slices.Contains(c.AllowPartial, name) })
+
 	switch {
 	case loading == nil && unconfirmed == nil:
 		l.isComplete = !l.endsAttempt || l.delayed.precedes(x, c.Clock.Now())
 	case !l.endsAttempt:
-	case loading == nil && now.Sub(l.start) >= c.Timeout: // a source without a size that never waits would block its sinks for good
+	case isOverdue && len(awaited) == 0:
 		l.isComplete = true
-		c.Log.Warn("sources have not confirmed the end of their load; correcting the sinks, which may lack rows until those are read", "sources", unconfirmed)
+		c.Log.Warn("correcting the sinks before their sources have confirmed the end of their load, because -allow-partial names those; "+
+			"the sinks may lack rows until those are read", "sources", unconfirmed)
+	case isOverdue:
+		l.advise(awaited, now, c.Log)
 	case now.After(l.warnAt):
 		l.warnAt = now.Add(loadWarningInterval)
 		c.Log.Warn("sinks receive no changes until their sources have loaded", "waits for", slices.Concat(loading, unconfirmed),
 			"to do", "nothing, if the job is catching up; otherwise correct the input that a source has reported, or undo the edit")
 	}
+}
+
+// advise names the remedies for sources that do not confirm their load.
+func (l *sourceLoad) advise(sources []string, now time.Time, log *slog.Logger) {
+	if now.Before(l.adviseAt) {
+		return
+	}
+	l.adviseAt = now.Add(loadWarningInterval)
+	log.Warn("sinks receive no changes until their sources have confirmed the end of their load", "waits for", sources,
+		"to do", "nothing, if the job is catching up; a source that never waits must report Progress.Total or implement source.CaughtUp; "+
+			"or accept that the sinks lose the unread rows until those are read, and restart with -allow-partial '"+strings.Join(sources, ",")+"'")
 }
 
 // isLoading reports whether a stage has output of the initial load that does not precede the barrier.

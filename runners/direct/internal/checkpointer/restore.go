@@ -90,7 +90,7 @@ func (h *JobState) restore(ctx context.Context) (err error) {
 	case objectstore.IsURL(h.Restore):
 		err = h.restoreRemote(ctx)
 	default:
-		err = h.restoreLocal()
+		err = h.restoreLocal(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("restoring %s: %w", h.Restore, err)
@@ -99,15 +99,22 @@ func (h *JobState) restore(ctx context.Context) (err error) {
 	return nil
 }
 
-func (h *JobState) restoreLocal() error {
+func (h *JobState) restoreLocal(ctx context.Context) error {
 	from, u, err := h.findLocalCheckpoint()
 	if err != nil {
+		return err
+	}
+	if err := h.checkFallback(from.Fallback, "directory"); err != nil {
 		return err
 	}
 	if err := u.Diff.Err(h.AllowDropped); err != nil {
 		return err
 	}
-	return from.CopyTo(h.Dir)
+	if err := from.CopyTo(h.Dir); err != nil {
+		return err
+	}
+	h.reportFallback(ctx, from.Fallback)
+	return nil
 }
 
 // findLocalCheckpoint returns the local checkpoint to restore, and its comparison with the plan.
@@ -149,10 +156,13 @@ func (s *remoteRestoreLocation) findCheckpoint(ctx context.Context) (*remote.Che
 // findCompatibleCheckpoint returns the checkpoint to restore, if the pipeline is compatible with it.
 func (s *remoteRestoreLocation) findCompatibleCheckpoint(ctx context.Context) (*remote.Checkpoint, error) {
 	from, u, err := s.findCheckpoint(ctx)
-	if err == nil {
-		err = u.Diff.Err(s.AllowDropped)
+	if err != nil {
+		return nil, err
 	}
-	return from, err
+	if err := s.checkFallback(from.Fallback, "checkpoint storage"); err != nil {
+		return nil, err
+	}
+	return from, u.Diff.Err(s.AllowDropped)
 }
 
 // restoreRemote initializes Dir with an uploaded checkpoint.
@@ -183,6 +193,7 @@ func (h *JobState) restoreRemote(ctx context.Context) (err error) {
 		err := from.CopyTo(ctx, h.FS, h.Dir, notes)
 		if err == nil {
 			h.Log.Info("restored an uploaded checkpoint", "from", from.Name(), "in", s.url, "created", from.Manifest.Created)
+			h.reportFallback(ctx, from.Fallback)
 			return nil
 		}
 		if !remote.IsCorrupt(err) {

@@ -28,11 +28,12 @@ type edit struct {
 }
 
 const (
-	countA   = "SELECT count(*) FROM a"
-	countB   = "SELECT count(*) FROM b"
-	sumOfT   = "SELECT sum(cents) FROM t GROUP BY shop"
-	inHours  = " FROM TUMBLE(a, at, INTERVAL '1' HOUR) GROUP BY window_start"
-	temporal = "; INSERT INTO other SELECT t.cents FROM a JOIN t FOR SYSTEM_TIME AS OF a.at ON t.id = a.id"
+	countA    = "SELECT count(*) FROM a"
+	countB    = "SELECT count(*) FROM b"
+	sumOfT    = "SELECT sum(cents) FROM t GROUP BY shop"
+	inHours   = " FROM TUMBLE(a, at, INTERVAL '1' HOUR) GROUP BY window_start"
+	temporal  = "; INSERT INTO other SELECT t.cents FROM a JOIN t FOR SYSTEM_TIME AS OF a.at ON t.id = a.id"
+	joinsAsOf = countB + " UNION ALL SELECT t.cents FROM b JOIN t FOR SYSTEM_TIME AS OF b.at ON t.id = b.id"
 
 	largeOrders = "(SELECT shop, count(*) AS n FROM a WHERE cents > 9 GROUP BY shop) x"
 	allOrders   = "(SELECT shop, count(*) AS n FROM a GROUP BY shop) y"
@@ -101,6 +102,11 @@ var otherEdits = []edit{
 		after:  insert(countA + " WHERE id > 2 UNION ALL " + countA + " WHERE id < 2")},
 	{name: "add a target of a stream", before: insert(countA), after: insert(countA + "; INSERT INTO other SELECT id FROM a")},
 	{name: "add a temporal join", before: insert(sumOfT), after: insert(sumOfT + temporal)},
+	{name: "add a temporal join of unstored versions", before: insert(countB + temporal), after: insert(joinsAsOf + temporal)},
+	{name: "exempt a temporal join of unstored versions",
+		before: insert(countB + temporal), after: insert(joinsAsOf + temporal), allowPartial: []string{"out"}},
+	{name: "exempt a moved mirror", before: table(write("old", "id")), after: table(write("new", "id")), allowPartial: []string{"out"}},
+	{name: "exempt a mirror with another key", before: table(write("orders", "id")), after: table(write("orders", "code")), allowPartial: []string{"out"}},
 	{name: "join a new table", before: insert("SELECT cents FROM t"), after: insert("SELECT cents FROM t JOIN u USING (id)")},
 	{name: "edit VALUES that join a table", before: joinsValues("t", "1"), after: joinsValues("t", "2")},
 	{name: "edit VALUES that join a stream", before: joinsValues("a", "1"), after: joinsValues("a", "2")},

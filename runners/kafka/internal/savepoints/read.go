@@ -41,6 +41,8 @@ type LocatedCheckpoint struct {
 	upgrade        *compat.Upgrade
 	manifest       *checkpoint.Manifest
 	sinksCommitted bool
+	fallback       *checkpoint.Fallback
+	ownLocation    string // the value of -restore that names this checkpoint
 	copyTo         func(dir string) error
 	checkNotInUse  func() error       // nil if this cannot be determined
 	bucket         objectstore.Bucket // nil if the checkpoint is on a local disk
@@ -73,6 +75,8 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, location strin
 		} else if err == nil {
 			f.manifest, f.sinksCommitted, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
 			f.checkNotInUse = c.CheckNotInUse
+			f.fallback = c.Fallback
+			f.ownLocation = c.Path()
 		}
 		return err
 	}
@@ -83,6 +87,8 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, location strin
 	s, err := remote.FindCheckpoint(ctx, f.bucket, url, selector, backend.DefaultKeyGroups, map[string]error{}, log)
 	if err == nil {
 		f.manifest, f.sinksCommitted = s.Manifest, s.SinksCommitted
+		f.fallback = s.Fallback
+		f.ownLocation = fmt.Sprintf("%s#%d", url, s.Manifest.ID)
 		f.copyTo = func(dir string) error { return s.CopyTo(ctx, vfs.Default, dir, nil) }
 	}
 	return err
@@ -114,6 +120,15 @@ func (f *LocatedCheckpoint) CheckNotInUse() error {
 		return fmt.Errorf("the direct runner is still running there, so all results after the checkpoint would be duplicated; stop it first: %w", err)
 	}
 	return nil
+}
+
+// CheckFallback returns an error if the checkpoint replaces an unusable later one, whose output the sinks would repeat.
+func (f *LocatedCheckpoint) CheckFallback() error {
+	if !compat.RepeatsOutput(f.plan, f.fallback) {
+		return nil
+	}
+	return fmt.Errorf("%v, and its sinks would commit results a second time; restore the checkpoints from a backup, "+
+		"or name the earlier one (-restore %q) and remove the duplicates from destinations that append", f.fallback, f.ownLocation)
 }
 
 // Check returns an error if the checkpoint cannot be restored into the given number of key groups.

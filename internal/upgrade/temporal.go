@@ -59,12 +59,14 @@ func (u *planner) refuseJoinUnlessExempt(in *Input, reason, remedy *Note) {
 
 // columnsWithoutVersions returns the columns whose past values an edited temporal join needs, although no table has stored them.
 func (u *planner) columnsWithoutVersions(in *Input) []string {
-	if !in.HoldsVersions || in.Node.SQL == nil {
+	if !in.HoldsVersions {
 		return nil
 	}
 
-	// The table lists the columns for all its joins, but an unchanged statement uses only stored ones.
-	isEdited := func(n *Node) bool { return n.SQL != nil && n.SQL.Scope == in.Node.SQL.Scope && !u.hasSameQuery(n) }
+	// The table lists the columns for all its joins, but a join whose consumers are all unchanged uses only stored ones.
+	isEdited := func(n *Node) bool {
+		return n.SQL != nil && !u.hasSameQuery(n) && slices.Contains(upstreamNodes(n), in.Node)
+	}
 	for _, n := range upstreamNodes(in.collection().Producer) {
 		if n.UnstoredJoinColumns != nil && slices.ContainsFunc(u.job.Nodes, isEdited) {
 			return n.UnstoredJoinColumns

@@ -252,8 +252,10 @@ func (h *history) followAdvice(output string) {
 		h.upgrade()
 	case h.isEdited && h.losesSales(message):
 		h.startAgain()
-	case h.isEdited && says("-allow-dropped-state") && h.advisedFlags == nil:
-		h.advisedFlags = []string{"-allow-dropped-state"}
+	case h.isEdited && says("columns that the job has not stored") && !slices.Contains(h.advisedFlags, "-allow-partial=priced"):
+		h.advisedFlags = append(h.advisedFlags, "-allow-partial=priced")
+	case h.isEdited && says("-allow-dropped-state") && !slices.Contains(h.advisedFlags, "-allow-dropped-state"):
+		h.advisedFlags = append(h.advisedFlags, "-allow-dropped-state")
 	case named >= 0:
 		h.tables[named].followServer()
 	default:

@@ -207,7 +207,9 @@ func TestWideningGivesNoEventALaterValue(t *testing.T) {
 func TestATemporalJoinCanUseAColumnThatAViewHasAdded(t *testing.T) {
 	const view = "; CREATE MATERIALIZED VIEW tax_total AS SELECT sum(tax) FROM t"
 	j := newEditedJob(t, "t", "")
-	j.create(sumCents+priceEvents, "a:30 b:40")
+	j.create(sumCents, "a:30 b:40")
+	j.sellThen("SELECT")
+	j.runUntil(sumCents+priceEvents, "1:10", j.priced)
 
 	// An edit of an existing join needs the past values too.
 	taxEvents := strings.Replace(priceEvents, "cents", "tax", 1)
@@ -215,7 +217,7 @@ func TestATemporalJoinCanUseAColumnThatAViewHasAdded(t *testing.T) {
 
 	j.runUntil(sumCents+priceEvents+view+sumTax, "a:3 b:4", j.taxes)
 	j.sellThen("UPDATE t SET tax = 5 WHERE id = 1")
-	j.runUntil(sumCents+taxEvents+view+sumTax, "1:1", j.priced, "-allow-dropped-state")
+	j.runUntil(sumCents+taxEvents+view+sumTax, "1:10 3:1", j.priced, "-allow-dropped-state")
 }
 
 func TestAddingATemporalJoinKeepsTheTable(t *testing.T) {

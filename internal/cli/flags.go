@@ -66,7 +66,7 @@ func (o Options) addOptionFlags(fs *flag.FlagSet) {
 	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", setEither(o.CommitAfterUpload, o.CommitBeforeUpload))
 	listFlag(fs, o.Rebuild, "rebuild", "comma-separated `names` of transforms whose results are computed again from their tables, for changes that are not detected")
 	fs.BoolVar(o.ForbidRebuild, "forbid-rebuild", *o.ForbidRebuild, "refuse to start if results would have to be computed again from tables")
-	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of consumers of tables that start without a rebuild, and of new aggregations that emit incomplete windows, although their results may be wrong")
+	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of transforms that may start although their results can be wrong, as without a rebuild or with incomplete windows; the refusal of an edit gives the name")
 	fs.BoolFunc("withhold-partial", "withhold the incomplete first windows of an aggregation that is new on an existing stream; with =false, they are emitted (default true)", setEither(o.WithholdPartial, o.EmitPartial))
 	CountFlag(fs, o.QuarantineAfter, "quarantine-after", "skip an element, and write it to a file or topic, after this `number` of failures; needs -state-dir or -runner=kafka; Flink needs -quarantine-dir, and skips only rows that a sink rejects (default never)", 0)
 	fs.StringVar(o.QuarantineDir, "quarantine-dir", *o.QuarantineDir, "`directory` for quarantined elements (default set-aside in -state-dir)")

@@ -95,7 +95,8 @@ type Checkpoints struct {
 	// ForbidRebuild makes the job refuse to start if it would have to rebuild state or correct a sink.
 	ForbidRebuild bool
 	// AllowPartial is a comma-separated list of consumers of tables that are neither rebuilt nor corrected. Their results
-	// may then be wrong. A new aggregation of a stream that it names emits its incomplete first windows.
+	// may then be wrong. It also accepts the incomplete first windows of a new aggregation, a new temporal join without
+	// earlier versions, and a new source that cannot confirm its load.
 	//
 	// The next start without the name rebuilds the consumer's state if it can. A sink never receives the omitted
 	// corrections, and stays unverified.

@@ -39,10 +39,18 @@ func copyCheckpoint(from, to string) error {
 	if err != nil {
 		return err
 	}
+	if found.Fallback != nil {
+		return fallbackError(found.Fallback, found.Path())
+	}
 	if objectstore.IsURL(to) {
 		return uploadCheckpoint(found, to)
 	}
 	return found.CopyTo(to)
+}
+
+// fallbackError refuses to copy an earlier checkpoint in place of the latest, because the copy would not show that.
+func fallbackError(f *checkpoint.Fallback, earlier string) error {
+	return fmt.Errorf("%v, and a job that starts from the copy would commit results a second time; to copy the earlier checkpoint, name it: %s", f, earlier)
 }
 
 func downloadCheckpoint(from, to string) (err error) {
@@ -58,6 +66,9 @@ func downloadCheckpoint(from, to string) (err error) {
 		found, err := remote.FindCheckpoint(ctx, bucket, url, checkpointName, backend.DefaultKeyGroups, skipped, slog.Default())
 		if err != nil {
 			return err
+		}
+		if found.Fallback != nil {
+			return fallbackError(found.Fallback, fmt.Sprintf("%s#%d", url, found.Manifest.ID))
 		}
 		err = found.CopyTo(ctx, vfs.Default, to, nil)
 		if !remote.IsCorrupt(err) {

@@ -51,3 +51,27 @@ func TestASavepointGoesToAnObjectStore(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestCopyDoesNotFallBackToAnEarlierCheckpoint(t *testing.T) {
+	folder, state := tempJobDirs(t)
+	j := start(t, folder, 1000, millrace.Options{StateDir: state})
+	j.read(t, 1000)
+	runMillrace(t, exitOK, "savepoint", "-state-dir", state, "-name", "half")
+	runMillrace(t, exitOK, "stop", "-state-dir", state)
+	if err := <-j.ended; !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
+	checkpoints, err := filepath.Glob(filepath.Join(state, "checkpoints", "0*"))
+	if err != nil || len(checkpoints) < 2 {
+		t.Fatalf("got the checkpoints %v, %v", checkpoints, err)
+	}
+	if err := os.RemoveAll(checkpoints[len(checkpoints)-1]); err != nil {
+		t.Fatal(err)
+	}
+
+	earlier := checkpoints[len(checkpoints)-2]
+	if got := runMillrace(t, exitFailed, "copy", state, filepath.Join(folder, "copy")); !strings.Contains(got, "name it: "+earlier) {
+		t.Error(got)
+	}
+	runMillrace(t, exitOK, "copy", earlier, filepath.Join(folder, "copy"))
+}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strings"

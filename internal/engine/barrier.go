@@ -149,7 +149,7 @@ type Snapshot struct {
 }
 
 func (t *Task) takeSnapshot(id uint64) {
-	t.checkLateRows()
+	t.checkLosses()
 	s := &Snapshot{Barrier: id, Watermark: model.MinTimestamp, Out: t.sentWatermark, Now: t.now, Done: t.done, Tallies: t.CheckpointedCounters()}
 	s.Taps = t.TakeTapChanges()
 	s.RowFailures = t.rowFailures.all()

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -26,31 +27,40 @@ const (
 // LateRuleOf returns the rule by which n drops late elements.
 func LateRuleOf(n *model.Node) LateRule { return ExchangeOf(n).Late }
 
-// checkLateRows fails the task if it has dropped elements although it must not; see [plan.ForbidsLateRows]. It is called only
-// at a snapshot and at the end, because the source must read on to learn how far out of order its input is.
-func (t *Task) checkLateRows() {
+// checkLosses fails the task if a transform has lost input that its results must have. It is called only at a snapshot and
+// at the end. That precedes each commit, and lets a source read on to learn how far out of order its input is.
+func (t *Task) checkLosses() {
 	n := t.cfg.Stage.Head
-	rule, isForbidden := plan.ForbidsLateRowsOf(n)
-	if !isForbidden || t.err != nil {
+	i := slices.IndexFunc(t.ops, func(op *Op) bool { return op.Node == n })
+	if i < 0 || t.err != nil {
 		return
 	}
-	head := t.ops[slices.IndexFunc(t.ops, func(op *Op) bool { return op.Node == n })]
-	dropped := head.Counts.Dropped
+	head := t.ops[i]
+	if err := cmp.Or(lateRowsError(head), droppedRetractionError(head), unmatchedRetractionError(head)); err != nil {
+		t.err = &model.UserError{Transform: n.Name, Label: n.Label, Site: n.Site, Err: err}
+	}
+}
+
+// lateRowsError returns an error if op has dropped elements although it must not; see [plan.ForbidsLateRows].
+func lateRowsError(op *Op) error {
+	dropped := op.Counts.Dropped
 	if dropped == 0 {
-		return
+		return nil
+	}
+	rule, isForbidden := plan.ForbidsLateRowsOf(op.Node)
+	if !isForbidden {
+		return nil
 	}
 
 	var sources []plan.BoundedSource
-	for _, src := range SourcesOf(n) {
+	for _, src := range SourcesOf(op.Node) {
 		spec := src.Spec.(SourceSpec)
 		if !spec.Bounded() {
-			return
+			return nil
 		}
 		sources = append(sources, plan.BoundedSource{Node: src, NeededDelay: neededDelay(spec)})
 	}
-	if err := rule.Explain(dropped, sources); err != nil {
-		t.err = &model.UserError{Transform: n.Name, Label: n.Label, Site: n.Site, Err: err}
-	}
+	return rule.Explain(dropped, sources)
 }
 
 // neededDelay returns [plan.BoundedSource.NeededDelay].

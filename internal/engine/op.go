@@ -55,7 +55,8 @@ type Op struct {
 	quarantineGate        *QuarantineGate // nil until Op.QuarantineGate is called
 	quarantineCountDeltas []WithheldDelta // changes in the number of quarantined elements that await a retraction
 
-	highest model.Timestamp // see ObserveTimestamp
+	highest     model.Timestamp // see ObserveTimestamp
+	hasStaleKey bool            // see RecordStaleKey
 }
 
 // Counts holds an operator's element counters. An element that belongs to several windows counts as on time if at least

@@ -143,6 +143,9 @@ type Config struct {
 	// WithheldUntil, if set, returns the start of the last window whose results an aggregation must not emit, or
 	// MinTimestamp if there is none.
 	WithheldUntil func(*model.Node) model.Timestamp
+	// HasVerifiedState, if set, reports whether a transform has received every row of its input tables, in the form that the
+	// current functions give it. Only then does an unmatched retraction fail the task.
+	HasVerifiedState func(*model.Node) bool
 }
 
 // An Event is a point within a step that the runner can observe.

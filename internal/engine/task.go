@@ -442,7 +442,7 @@ func (t *Task) flushOps() {
 // outstanding, the signal is sent by a later call to Settle, once they have arrived.
 func (t *Task) finish() {
 	t.flushOps()
-	t.checkLateRows()
+	t.checkLosses()
 	if t.hasAsync { // release the watermark held by asynchronous operators
 		t.forwardWatermark()
 		t.awaitingAsync = t.Waits()

@@ -13,6 +13,10 @@ import (
 // CountUnmatchedRetraction records that the operator's state has no element that equals a retraction.
 func (o *Op) CountUnmatchedRetraction() { o.Counts.UnmatchedRetractions++ }
 
+// RecordStaleKey records that an unmatched retraction has made the result of a key wrong. The task may then fail at its
+// next snapshot.
+func (o *Op) RecordStaleKey() { o.hasStaleKey = true }
+
 // ListType describes lists whose values o compares to match retractions.
 //
 //go:noinline

@@ -193,7 +193,6 @@ func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error
 	j.cfg.logGuarantees(pl.Pipeline, diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee))
 	j.unmet = j.cfg.unmetNeeds(p)
 	j.unmet.Warn(j.cfg.Logger)
-	diagnostics.WarnWindowedTables(p, j.cfg.Logger)
 	diagnostics.WarnSQL(p, j.cfg.Logger)
 	if j.cfg.Checkpoints.Dir != "" {
 		diagnostics.WarnUnnamedTransforms(p, j.cfg.Logger)

@@ -168,7 +168,6 @@ func (j *job) buildPipeline() (err error) {
 	if err != nil {
 		return err
 	}
-	diagnostics.WarnWindowedTables(j.plan.Plan.Pipeline, j.runner.Logger)
 	diagnostics.WarnSQL(j.plan.Plan.Pipeline, j.runner.Logger)
 	if j.isFlink && j.isRestorable() {
 		diagnostics.WarnUnnamedTransforms(j.plan.Plan.Pipeline, j.runner.Logger)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
 )
 
 // A databaseTable is a mirror whose description, like that of a sink of sqlio, has neither its table nor its key.
@@ -185,4 +187,31 @@ func TestUnmatchedRetractionsAreReported(t *testing.T) {
 		return len(r.Unmatched) > 0 && r.Unmatched[0].Retractions > 0 && slices.ContainsFunc(r.Findings, isReported)
 	})
 	m.stop()
+}
+
+func TestALateChangeOfAWindowedTableFailsTheWorker(t *testing.T) {
+	w := newKafkaTestEnv(t)
+	version := func(opts ...model.Option) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			keyed := transforms.KeyBy(transforms.Read(p, w.feed, model.Name("numbers")), func(n int64) int64 { return n % 20 })
+			brief := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Millisecond}, Lateness: time.Millisecond, Panes: model.Retracting}
+			rows := transforms.Window(transforms.Table(keyed, model.Name("table")), brief)
+			transforms.CombinePerKey(rows, transforms.Sum, append(opts, model.Name("sum"))...)
+		}
+	}
+	w.build = version()
+	m := w.start(nil)
+	w.feed.release(20)
+	w.until("the first windows expire", func() bool {
+		r := m.Report()
+		return r.State == runners.Failed || r.Grouping("sum").Panes > 0
+	})
+	w.feed.release(40)
+	m.fails("has changed after its window expired", "model.ExpectDrops()")
+
+	w.build = version(model.ExpectDrops())
+	w.feed.release(w.feed.each)
+	if _, err := w.start(nil).wait(); err != nil {
+		t.Errorf("with ExpectDrops: %v", err)
+	}
 }

@@ -123,7 +123,6 @@ func (j *job) openAndRun(ctx context.Context) error {
 	}
 	j.warnings = diagnostics.NewWarningLogger(j.pipeline, j.Logger)
 	j.unmet.Warn(j.Logger)
-	diagnostics.WarnWindowedTables(j.pipeline, j.Logger)
 	diagnostics.WarnUnnamedTransforms(j.pipeline, j.Logger)
 	diagnostics.WarnSQL(j.pipeline, j.Logger)
 	defer j.startMonitoring(a)()

@@ -2,6 +2,7 @@ package streamtest
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/internal/runby"
 	"github.com/millrace/millrace/testing/internal/scriptedjob"
+	"github.com/millrace/millrace/testing/internal/variations"
 )
 
 // An Option configures [Run] or [RunJob].
@@ -110,7 +112,7 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	}
 	err := o.execute(ctx, t, p, out)
 	finishContracts()
-	if err == nil {
+	if err == nil || !errors.Is(difference, variations.ErrBaseline) { // a difference may explain the job's error
 		report(t, difference)
 	}
 	if err != nil && p.Err() != nil {

@@ -35,6 +35,7 @@ type tableOp struct {
 	inheritedKeys
 	prefetcher       prefetch.Prefetcher
 	currentFiringKey firingKey
+	staleKeys        staleKeyDetector
 }
 
 // A batchCursor divides a batch into updates. A record that belongs to no atomic update is an update by itself.
@@ -151,6 +152,7 @@ func (t *tableOp) endUpdate() {
 
 func (t *tableOp) emitPart() (isLast bool) {
 	t.pendingElements = 0
+	t.staleKeys.report(t.op)
 	isLast = t.rows.Flush()
 	t.evictExcess()
 	return isLast
@@ -214,6 +216,7 @@ func (t *tableOp) admit(k backend.Entry, isNew bool, record any, n int64, at mod
 	}
 	t.pendingElements++
 	values := t.rows.Admit(k, n, at)
+	t.staleKeys.admit(op, k, values, n < 0)
 	if n < 0 && values < 0 {
 		t.acc.checkNetCount(op, values)
 	}

@@ -29,7 +29,7 @@ func perMinute(c amounts) amounts {
 }
 
 func TestOnlyUnexpectedDropsAndRetractionsAreLogged(t *testing.T) {
-	const dropped, retracted, windowed = "elements were dropped as too late", "retractions were dropped", "a table is aggregated in windows"
+	const dropped, retracted = "elements were dropped as too late", "retractions were dropped"
 	expect := []model.Option{model.ExpectDrops()}
 	for _, c := range []struct {
 		name        string
@@ -40,7 +40,6 @@ func TestOnlyUnexpectedDropsAndRetractionsAreLogged(t *testing.T) {
 	}{
 		{"a stream", false, nil, 0, []string{dropped}},
 		{"a stream with expected drops", false, expect, 0, nil},
-		{"a table", true, nil, 1, []string{windowed, dropped, retracted}},
 		{"a table with expected drops", true, expect, 1, []string{retracted}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -73,6 +72,35 @@ func TestOnlyUnexpectedDropsAndRetractionsAreLogged(t *testing.T) {
 				t.Errorf("want %d warnings, got:\n%s", len(c.want), &log)
 			}
 		})
+	}
+}
+
+func TestALateChangeOfAWindowedTableFailsTheJob(t *testing.T) {
+	// run sums an order, and its refund at the given watermark.
+	run := func(watermark time.Duration, opts ...model.Option) (warnings string, err error) {
+		var p model.Pipeline
+		orders := transforms.Table(streamtest.NewStream[amount](&p).
+			Add(0, amount{Key: 1, Value: 500}).
+			Watermark(streamtest.At(watermark)).
+			Add(streamtest.At(watermark), amount{Key: 1}).
+			End())
+		streamtest.Capture(transforms.CombinePerKey(perMinute(orders), transforms.Sum, append(opts, model.Name("sum"))...))
+		var log bytes.Buffer
+		_, err = direct.Runner{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}.Run(t.Context(), &p)
+		return log.String(), err
+	}
+
+	_, err := run(time.Hour)
+	for _, text := range []string{"sum", "1 late retraction", "remove Window (", "time bucket", "model.ExpectDrops()"} {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("the error lacks %q: %v", text, err)
+		}
+	}
+	if warnings, err := run(90 * time.Second); err != nil || warnings != "" {
+		t.Errorf("with a change within the lateness: %v\n%s", err, warnings)
+	}
+	if _, err := run(time.Hour, new(model.LateData[amount]).To()); err != nil {
+		t.Errorf("with a LateData: %v", err)
 	}
 }
 

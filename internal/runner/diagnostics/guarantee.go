@@ -1,7 +1,6 @@
 package diagnostics
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -93,9 +92,7 @@ func ExplainPlan(pl *plan.Plan, list []runners.Guarantee) string {
 	for _, g := range list {
 		b.WriteString("  " + g.String() + "\n")
 	}
-	for n, window := range windowedTableAggregations(pl.Pipeline) {
-		fmt.Fprintf(&b, "\nwarning: %s (%v): %s; %s\n", n.Name, n.Site, windowedTableWarning, windowedTableAdvice(window))
-	}
+	b.WriteString(explainWindowedTables(pl.Pipeline))
 	return b.String()
 }
 

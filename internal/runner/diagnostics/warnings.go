@@ -95,7 +95,7 @@ func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 			if x.Name == n.Name && news(n, "unmatched", x.Retractions) {
 				w.log.Warn("retractions match no earlier element, so results may keep values that were changed or deleted",
 					"retractions", x.Retractions, "transform", n.Name, "at", n.Site.String(),
-					"upstream functions", describeUpstreamFunctions(n), "to do", unmatchedRetractionAdvice)
+					"upstream functions", describeUpstreamFunctions(n), "to do", engine.UnmatchedRetractionAdvice)
 			}
 		}
 		for _, x := range report.Windowless {

@@ -54,7 +54,7 @@ func TestAJoinRetractsTheResultsOfAnEmptyKey(t *testing.T) {
 	script.End()
 	var calls atomic.Int64
 	stamped := transforms.Map(byGroup(left.Collection()), func(r row) row { return model.KVOf(r.Key, calls.Add(1)) })
-	out := streamtest.Capture(transforms.AntiJoin(stamped, byGroup(right.Collection())))
+	out := streamtest.Capture(transforms.AntiJoin(stamped, byGroup(right.Collection()), model.ExpectDrops()))
 	streamtest.Run(t, &p)
 	wantNet(t, out)
 }

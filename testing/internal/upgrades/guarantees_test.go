@@ -153,7 +153,9 @@ func (x *trial) start(killAfter int64) {
 	x.killAfter.Store(killAfter)
 	report, err := x.runWithRemedy(x.p.build(x.world))
 	fmt.Fprintf(&x.history, "%v on day %d, killed after %d: %v\n", x.p, x.today.Load(), killAfter, err)
-	if err != nil && !errors.Is(err, errKilled) {
+	if x.acceptLoss(err) {
+		defer x.start(killAfter)
+	} else if err != nil && !errors.Is(err, errKilled) {
 		x.t.Fatal(x.history.String())
 	}
 
@@ -171,17 +173,34 @@ func (x *trial) start(killAfter int64) {
 	}
 }
 
-// markNamed finds the node that a transform or state belongs to.
-func (x *trial) markNamed(name string) {
+// acceptLoss applies the remedy ExpectDrops if the error names it, and reports whether it has. Only the consumer of a function
+// that is not deterministic, or of a table in windows, may have such an error.
+func (x *trial) acceptLoss(err error) bool {
+	failure, isUserError := errors.AsType[*model.UserError](err)
+	if !isUserError || x.expectsDrops || !strings.Contains(err.Error(), "model.ExpectDrops()") {
+		return false
+	}
+	causes := []string{"clock filter", "clock map", "counter"}
+	if strings.Contains(err.Error(), "after its window expired") {
+		causes = []string{"windows"}
+	}
+	x.expectsDrops = x.p.dependsOn(x.nodeOf(failure.Transform), causes...)
+	return x.expectsDrops
+}
+
+func (x *trial) markNamed(name string) { x.named[x.nodeOf(name)] = true }
+
+// nodeOf returns the node that a transform or state belongs to.
+func (x *trial) nodeOf(name string) int {
 	for i := len(sourceOps); i < len(x.p); i++ {
 		var graph model.Pipeline
 		x.p[:i+1].build(x.world)(&graph)
 		if slices.ContainsFunc(graph.Nodes(), func(n *model.Node) bool { return name == n.Name || strings.HasPrefix(name, n.Name+"/") }) {
-			x.named[i] = true
-			return
+			return i
 		}
 	}
 	x.t.Fatalf("no node has the name %s\n%s", name, x.history.String())
+	return 0
 }
 
 func (x *trial) isNamed(sink int) bool {
@@ -211,6 +230,7 @@ func (x *trial) checkFinalResults() {
 	x.start(-1)
 
 	scratch := newWorld(x.t)
+	scratch.expectsDrops = true
 	scratch.runFromScratch(x.p, x.world)
 	for _, i := range x.p.sinks() {
 		// These results differ even between two runs from scratch, because they depend on the order of arrival.

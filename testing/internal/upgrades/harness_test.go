@@ -39,6 +39,9 @@ var tableWindows = model.WindowingStrategy{Windows: windowing.Global{}, Trigger:
 
 // A world is the input, the state directory and the destinations of successive versions of a pipeline.
 type world struct {
+	// expectsDrops gives all transforms the option ExpectDrops.
+	expectsDrops bool
+
 	t      testing.TB
 	runner direct.Runner
 	events map[string][]row // by source; event i has the timestamp i seconds
@@ -123,6 +126,7 @@ func (w *world) run(build func(*model.Pipeline)) (runners.Report, error) {
 	build(&p)
 	sources := 0
 	for _, n := range p.Nodes() {
+		n.ExpectsDrops = n.ExpectsDrops || w.expectsDrops
 		if spec, ok := n.Spec.(interface{ Reads() any }); ok {
 			if f, ok := spec.Reads().(*feed); ok {
 				f.read, sources = read, sources+1

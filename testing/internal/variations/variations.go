@@ -150,7 +150,7 @@ func (c *checker) play(v variation) (*results, error) {
 	defer job.Close()
 	r.job = job
 
-	if err := job.Start(c.Version, direct.Checkpoints{}); err != nil {
+	if err := job.Start(acceptingDrops(c.Version), direct.Checkpoints{}); err != nil {
 		return nil, err
 	}
 	r.pipeline = job.Pipeline()
@@ -164,6 +164,20 @@ func (c *checker) play(v variation) (*results, error) {
 		return r, nil
 	}
 	return r, job.Do(step{Kind: scriptedjob.End})
+}
+
+// acceptingDrops returns a version whose transforms do not fail for a lost retraction. The comparison of results then
+// names the key and the variation that show the mistake.
+func acceptingDrops(version scriptedjob.Version) scriptedjob.Version {
+	build := version.Build
+	version.Build = func(p *model.Pipeline) error {
+		err := build(p)
+		for _, n := range p.Nodes() {
+			n.ExpectsDrops = true
+		}
+		return err
+	}
+	return version
 }
 
 // try returns the report for a variation whose results differ, or nil.

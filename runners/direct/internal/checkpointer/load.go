@@ -114,6 +114,11 @@ func (d *directorySaver) configure(cfg *engine.Config) {
 		cfg.Taps, cfg.MaxTappedBytes = d.records.Taps(), d.maxTappedBytes()/cfg.Of
 		cfg.Subgraph = d.records.SubgraphOf(cfg.Stage)
 	}
+
+	// During an upgrade, state may be stale. The rows that a quarantine withholds cannot be compared after an edit.
+	if cfg.Subgraph == nil && !d.postponesUpgrade && cfg.PoisonFilter == nil {
+		cfg.HasVerifiedState = d.unverifiedState().excludes
+	}
 }
 
 func (d *directorySaver) Load(open func() error) error {

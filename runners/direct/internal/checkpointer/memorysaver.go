@@ -43,6 +43,7 @@ func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 
 func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
 	cfg.OnRowFailure = u.failures.add
+	cfg.HasVerifiedState = func(*model.Node) bool { return true } // no other program has written the state
 	if u.mirrors != nil {
 		cfg.Taps = u.mirrors.PendingTaps()
 		cfg.MaxTappedBytes = math.MaxInt // there is no checkpoint to take the rows earlier

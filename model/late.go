@@ -102,8 +102,9 @@ func (l *LateData[T]) Collection() PCollection[LateElement[T]] {
 //
 //	counts := transforms.Count(lastHour, model.ExpectDrops())
 //
-// The drops are still counted, but cause no warning, diagnostic or alert. A dropped retraction is still reported,
-// because the retracted value stays in a result. On a composite transform, the option applies to all its parts.
+// The drops are still counted, but cause no warning, diagnostic or alert. An aggregation of a table also continues
+// after a dropped or unmatched retraction, which would otherwise fail the job. That is still reported, because the
+// retracted value stays in a result. On a composite transform, the option applies to all its parts.
 func ExpectDrops() Option { return func(d *Definition) { d.expectsDrops = true } }
 
 // recordExpectedDrops records the option ExpectDrops for the named transform or composite.

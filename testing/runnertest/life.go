@@ -155,8 +155,9 @@ func (l *life) pipeline() *model.Pipeline {
 		l.write(fmt.Sprint("Results", i), results)
 	}
 	if l.isEdited {
-		hours := transforms.Window(events, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
-		l.write("AddedResults", transforms.CombinePerKey(hours, transforms.Sum[int], model.Name("AddedSum")))
+		// A runner may refuse longer windows, which would lack the events from before the edit.
+		instants := transforms.Window(events, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
+		l.write("AddedResults", transforms.CombinePerKey(instants, transforms.Sum[int], model.Name("AddedSum")))
 	}
 	return p
 }

@@ -169,6 +169,7 @@ var nonConstructionErrors = map[string]string{
 	"io/tables/avroformat":                                 "of a schema that a running job fetches",
 	"io/tables/protoformat":                                "of a schema that a running job fetches",
 	"io/compression.Parse":                                 "of a flag",
+	"io/charset.Named":                                     "of a flag or a table option",
 	"io/csvio.invalidTimeError":                            "of a cell",
 	"io/csvio.parser.inputError":                           "of a file that is being read",
 	"io/csvio.parser.readNames":                            "of a file that is being read",
@@ -213,6 +214,7 @@ var nonConstructionErrors = map[string]string{
 	"io/parquetio.cachedReader.recoverCorruption":          "of a file",
 	"io/parquetio.cachedReader.prefetch":                   "of a file",
 	"io/parquetio.readPlan.checkFooters":                   "of a file",
+	"io/parquetio.readPlan.rejectIcebergFile":              "of a file",
 	"io/parquetio.readPlan.openAndBindFile":                "of a file",
 	"io/parquetio.boundFile.checkReadable":                 "of a file",
 }

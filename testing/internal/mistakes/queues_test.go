@@ -25,7 +25,7 @@ func init() {
 	}
 	topics["queues"] = queueMistakes()
 	nonConstructionErrors["io/internal/broker"] = "connection errors"
-	for _, f := range []string{"client.post", "client.postOnce", "inspect", "table.checkMirror", "table.windowError", "tableWriter.insert", "tableWriter.wrap"} {
+	for _, f := range []string{"client.retry", "inspect", "table.checkMirror", "table.windowError", "tableWriter.insert", "tableWriter.refuse", "tableWriter.wrap"} {
 		nonConstructionErrors["io/clickhouseio."+f] = "of the server or its table"
 	}
 	for _, folder := range []string{"io/icebergio", "io/icebergio/internal/tablesink"} {

@@ -1,7 +1,6 @@
 package filetable
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,10 +28,7 @@ type csvFormat struct {
 	quotesAreText bool
 	// names has the columns by which the header is recognized below a title, or is nil.
 	names []string
-	// numbers and dates are the notations that the options specify.
-	numbers, dates notation
-	// inferred has the decisions about the columns of an inferred table, by name.
-	inferred map[string]csvColumn
+	columnNotations
 	// readsMarkers is set if words such as NA are NULL in inferred columns other than text.
 	readsMarkers bool
 }
@@ -229,21 +225,14 @@ type csvDecoder struct {
 }
 
 // useNotations sets the notation of each slot. It fails if a query uses a column that has two readings.
-func (d *csvDecoder) useNotations(c *csvFormat) error {
+func (d *csvDecoder) useNotations(c *csvFormat) (err error) {
 	d.readsMarkers = d.Inferred && c.readsMarkers
-	d.notations = make([]notation, len(d.slots))
+	d.notations, err = c.ofSlots(d.reading)
+	if err != nil {
+		return err
+	}
 	var withPeriods []int
 	for i, s := range d.slots {
-		column := c.inferred[s.Name]
-		if column.question != "" && d.isUsed(s) {
-			return fmt.Errorf("%s: %s", d.pattern, column.question)
-		}
-		switch k := s.Type.Kind; {
-		case k.IsNumber():
-			d.notations[i] = cmp.Or(c.numbers, column.notation)
-		case k.IsTime():
-			d.notations[i] = cmp.Or(c.dates, column.notation)
-		}
 		if s.Type.Kind.IsNumber() && d.notations[i] == standard && d.columns[i] >= 0 && d.isUsed(s) {
 			withPeriods = append(withPeriods, d.columns[i])
 		}

@@ -93,6 +93,9 @@ func (c *csvFormat) detect(ctx context.Context, f filesource.File, s *sample) er
 		if line := h.laterHeader(); line > 1 && !hasTitle {
 			return doubtfulTitleError(f, line)
 		}
+		if !hasTitle && c.mayStartWithPhrase(ctx, f, h) {
+			s.doubt = doubtfulTitleError(f, h.secondLine)
+		}
 		c.names = columnNames(h.first)
 	}
 	if !hasTitle && s.doubt == nil {

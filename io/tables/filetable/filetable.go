@@ -134,7 +134,7 @@ var (
 	}
 	// sampleOptions omits the options that a stored job may have to add in order to continue.
 	sampleOptions    = []string{"format", "sample_rows", "all_text", "delimiter", "header", "quote", "skip_lines", "comment", "null_values", "trim_space"}
-	optionsOfFormats = map[string][]string{"csv": csvOptions, "json": {"layout"}, "parquet": {"ignore_table_log", "codec"}}
+	optionsOfFormats = map[string][]string{"csv": csvOptions, "json": {"layout", "date_order"}, "parquet": {"ignore_table_log", "codec"}}
 	formatsOfNames   = map[string]string{".csv": "csv", ".tsv": "tsv", ".json": "json", ".jsonl": "json", ".ndjson": "json", ".parquet": "parquet"}
 )
 
@@ -183,9 +183,10 @@ func newFormat(t *script.Table, name, pattern string) format {
 	if name == "" {
 		t.Fail("path", "the path does not show the format; add format = 'csv', 'json' or 'parquet'")
 	}
+	own := optionsOfFormats[strings.Replace(name, "tsv", "csv", 1)]
 	for _, other := range []string{"csv", "json", "parquet"} {
 		for _, option := range optionsOfFormats[other] {
-			if t.Has(option) && other != strings.Replace(name, "tsv", "csv", 1) {
+			if t.Has(option) && !slices.Contains(own, option) {
 				t.Fail(option, "option %s is for %s, and the format is %s; remove it, or set format", option, other, name)
 			}
 		}

@@ -92,12 +92,12 @@ func TestMostlyNumericColumnsNeedAnOption(t *testing.T) {
 	const cast = "try_cast(n AS numeric)"
 	for _, c := range []struct{ cells, cause, remedy string }{
 		{"9.25 #DIV/0! 30.00", "'#DIV/0!'", "set null_values to '#DIV/0!'"},
-		{"9.25 2024-03-01 30.00", "'2024-03-01'", "set null_values"},
+		{"9.25 2024-03-01 30.00", "'2024-03-01'", "correct those values"},
 		{"9.25 k.A. k.A. k.A. k.A. 30.00", "'k.A.'", "set null_values"},
-		{"9.25 1 2 3 4 <1 <2 <3 <4 <5 30.00", "'<4', and others", cast},
+		{"9.25 1 2 3 4 <1 <2 <3 <4 <5 30.00", "'<4', and others", "correct those values"},
 		{"9.25 the_sensor_did_not_answer 30.00", "'the_sensor", cast},
-		{"9.25 05 30.00", "'05'", cast},
-		{"m3/h 9.25 30.00", "'m3/h'", "set null_values"},
+		{"9.25 05 30.00", "'05'", "set types to 'n numeric'"},
+		{"m3/h 9.25 30.00", "'m3/h'", "correct those values"},
 	} {
 		inDirectory(t, files{"a.csv": "n\n" + strings.ReplaceAll(c.cells, " ", "\n")})
 		expectError(t, "SELECT min(n) FROM read_csv('a.csv', header => true, skip_lines => 0)", "set types to 'n text'", c.cause, c.remedy)

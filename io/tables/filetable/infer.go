@@ -2,6 +2,7 @@ package filetable
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,20 +113,27 @@ func (s *sample) columns(t *script.Table) (columns []value.Field) {
 	}
 
 	// Earlier releases knew only the standard notation and no markers, so their jobs keep the kinds of that reading.
-	csv, _ := s.format.(*csvFormat)
-	if csv != nil {
-		csv.resolve(s.fields, func(name string) bool {
-			_, isFixed := fixed[name]
-			return isFixed || t.LacksStoredTypes
-		})
+	keepsKind := func(name string) bool {
+		_, isFixed := fixed[name]
+		return isFixed || t.LacksStoredTypes
+	}
+	var decisions map[string]decision
+	switch f := s.format.(type) {
+	case *csvFormat:
+		f.resolve(s.fields, keepsKind)
+		decisions = f.inferred
+	case *jsonFormat:
+		f.resolve(slices.DeleteFunc(slices.Clone(s.fields), func(g *guess) bool { return !g.hasDateStrings() }), keepsKind)
+		decisions = f.inferred
 	}
 
+	csv, _ := s.format.(*csvFormat)
 	for _, g := range s.fields {
 		typ, isFixed := fixed[g.name]
 		if csv != nil && !isFixed {
 			csv.questionMixture(g)
 		}
-		if csv != nil && csv.inferred[g.name].question != "" {
+		if decisions[g.name].question != "" {
 			t.Undecided = append(t.Undecided, g.name)
 		}
 		if !isFixed {
@@ -203,7 +211,7 @@ type guess struct {
 	byName           map[string]*guess
 	spellings        *spellings // of a column
 	mixture          mixture    // of a CSV column
-	readings         readings   // of a CSV column
+	readings         readings   // of a CSV column, or of the strings in a JSON column
 }
 
 func (g *guess) field(name string) *guess {
@@ -243,6 +251,29 @@ func (g *guess) addCell(cell string, readsMarkers bool) {
 	if k != value.Text || !readsMarkers || !isMarker(cell) {
 		g.readings.add(cell, k)
 	}
+}
+
+// addDateString adds a valid JSON value of a column to its readings. A string is never read as a number.
+func (g *guess) addDateString(s string) {
+	r := &g.readings
+	mayBeDate := r.kinds[dayFirst] != value.Text || r.kinds[monthFirst] != value.Text || r.kinds[yearFirst] != value.Text
+	if s[0] != '"' || !mayBeDate {
+		return
+	}
+	text := value.Unquote(s)
+	if isMarker(text) {
+		return
+	}
+	_, _, k := value.ParseTime(text)
+	r.kinds[decimalPoint] = value.Text
+	r.kinds[decimalComma] = value.Text
+	r.add(text, cmp.Or(k, value.Text))
+}
+
+// hasDateStrings reports whether a JSON column has only strings, and some need a notation to be dates.
+func (g *guess) hasDateStrings() bool {
+	r := &g.readings
+	return !g.unquoted && g.fields == nil && g.kind != value.JSON && r.kinds[standard] == value.Text
 }
 
 // addJSON adds a valid JSON value.

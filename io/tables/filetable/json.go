@@ -26,14 +26,16 @@ type jsonFormat struct {
 	path    string
 	options jsonio.Options[struct{}]
 	skips   bool
+	columnNotations
 }
 
 func newJSON(t *script.Table, pattern string) *jsonFormat {
 	layouts := []string{"auto", "lines", "array", "sequence"} // in the order of the constants
+	_, dates := declaredNotations(t)
 	return &jsonFormat{pattern, jsonio.Options[struct{}]{
 		Layout:   jsonio.Layout(slices.Index(layouts, t.Choice("layout", layouts...))),
 		Encoding: encoding(t), MaxRecordBytes: t.Int("max_record_bytes", 0), AllowNoFiles: t.Bool("allow_no_files"), Follow: follow(t),
-	}, service.Skips(t)}
+	}, service.Skips(t), columnNotations{dates: dates}}
 }
 
 func (j *jsonFormat) files() *filesource.Files { return jsonio.Records(j.path, j.options).Files }
@@ -57,7 +59,9 @@ func (j *jsonFormat) sample(ctx context.Context, f filesource.File, rows int, ro
 				}
 				row.row++
 				for key, member := range value.Members(value.View(b)) {
-					row.column(columnOfKey(key)).addJSON(member, 0)
+					g := row.column(columnOfKey(key))
+					g.addJSON(member, 0)
+					g.addDateString(member)
 				}
 				return "", nil
 			})
@@ -90,6 +94,9 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 		next, err := input.Open(ctx, in)
 		d := &jsonDecoder{rowBuilder: r.newBuilder(in.File.Path), slotsByKey: slots, values: make([]span, len(r.slots)), seen: make([]bool, len(r.slots))}
 		d.cursor = in
+		if err == nil {
+			d.notations, err = j.ofSlots(r)
+		}
 		for i := 0; i < len(r.slots) && err == nil; i++ {
 			d.seen[i], err = d.usePartition(i)
 		}
@@ -131,10 +138,11 @@ type jsonDecoder struct {
 	*rowBuilder
 	slotsByKey map[string]int // -1 for a column that is not needed
 	// members has the keys of the previous row. Most files repeat their order, so a key rarely needs parsing.
-	members []member
-	padded  []byte // the current row; see [paddingBytes]
-	values  []span // of the current row, by slot
-	seen    []bool
+	members   []member
+	padded    []byte // the current row; see [paddingBytes]
+	values    []span // of the current row, by slot
+	seen      []bool
+	notations []notation // by slot
 }
 
 // A span locates a value in its row. It is zero if the row lacks the value.
@@ -243,11 +251,17 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 			err = value.Error(fmt.Sprintf("%.80s is a string, and not a %v", s, t))
 		case t.Kind == value.Text && t.Precision == 0:
 			v = value.Value{S: value.Unquote(s)}
+		case d.Inferred && d.notations[i] != standard && isMarker(value.Unquote(s)):
+			v = value.Null
 		default:
-			v, err = value.ParseInput(*t, value.Unquote(s), d.Zone)
+			v, err = d.notations[i].parse(*t, value.Unquote(s), d.Zone)
 		}
 		if err != nil || !d.set(i, v) {
-			return d.slots[i].Name, d.invalid(i, err, "")
+			remedy := ""
+			if err != nil && t.Kind.IsTime() && s[0] == '"' && needsDateOrder(value.Unquote(s)) {
+				remedy = dateOrderRemedy
+			}
+			return d.slots[i].Name, d.invalid(i, err, remedy)
 		}
 	}
 	return "", d.end()
@@ -256,6 +270,9 @@ func (d *jsonDecoder) consume(b []byte) (field string, err error) {
 func (j *jsonFormat) output(w *writing) encoder {
 	if j.options.Layout > jsonio.Lines {
 		w.Fail("layout", "JSON is written as lines; remove the option layout")
+	}
+	if w.Has("date_order") {
+		w.Fail("date_order", "option date_order is only for reading; remove it")
 	}
 	keys := make([]string, len(w.Columns))
 	for i, c := range w.Columns {

@@ -1,7 +1,6 @@
 package filetable
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -37,6 +36,8 @@ type mixture struct {
 	// These numbers are read as text. They are also counted in numberClass.
 	formatted, codes tally
 	hasFraction      bool
+	// displayed counts the numbers and times that need a notation, and lookalikes those that may also be codes.
+	displayed, lookalikes int
 }
 
 // A tally counts values, and keeps the first distinct ones.
@@ -44,10 +45,13 @@ type tally struct {
 	count    int
 	kind     value.Kind
 	examples []string // one more than maxExamples shows that the list is incomplete
+	// mayHoldValues is set if replacing the values with NULL may lose a number or a date.
+	mayHoldValues bool
 }
 
 func (t *tally) add(text string, k value.Kind) {
 	t.count++
+	t.mayHoldValues = t.mayHoldValues || mayHoldValue(text)
 	t.kind = max(t.kind, k)
 	t.addExample(text)
 }
@@ -60,10 +64,21 @@ func (t *tally) addExample(text string) {
 
 func (t *tally) merge(other tally) {
 	t.count += other.count
+	t.mayHoldValues = t.mayHoldValues || other.mayHoldValues
 	t.kind = max(t.kind, other.kind)
 	for _, text := range other.examples {
 		t.addExample(text)
 	}
+}
+
+// isErrorCell reports whether a text is the result of a failed formula in a spreadsheet, such as #DIV/0! or #NAME?.
+func isErrorCell(text string) bool {
+	return strings.HasPrefix(text, "#") && (strings.HasSuffix(text, "!") || strings.HasSuffix(text, "?"))
+}
+
+// mayHoldValue reports whether a text may have a number or a date in it, as <5 and 7.5 CR do.
+func mayHoldValue(text string) bool {
+	return strings.ContainsFunc(text, unicode.IsNumber) && !isErrorCell(text)
 }
 
 // formattedNumber matches a number as a spreadsheet displays it, such as 1,5, $1,200.50 or 12%.
@@ -94,8 +109,18 @@ func (m *mixture) add(text string, k value.Kind) {
 	case isCode(text) && strings.Trim(text[1:], "0123456789") == "":
 		m.codes.add(text, k)
 		m.classes[numberClass].add(text, value.Numeric)
-	case text[0]-'0' <= 9 && (dayFirst.kindOf(text).IsTime() || monthFirst.kindOf(text).IsTime()):
+	case !mayHoldValue(text):
+		m.classes[wordClass].add(text, k)
+	case dayFirst.kindOf(text).IsTime() || monthFirst.kindOf(text).IsTime():
+		m.displayed++
 		m.classes[timeClass].add(text, value.Date)
+	case isDisplayedNumber(text) && strings.Trim(text, "0123456789.") != "":
+		m.displayed++
+		m.classes[numberClass].add(text, value.Numeric)
+		m.hasFraction = m.hasFraction || strings.Contains(text, ".")
+		if lookalike.MatchString(text) {
+			m.lookalikes++
+		}
 	default:
 		m.classes[wordClass].add(text, k)
 	}
@@ -108,6 +133,8 @@ func (m *mixture) merge(other *mixture) {
 	}
 	m.formatted.merge(other.formatted)
 	m.codes.merge(other.codes)
+	m.displayed += other.displayed
+	m.lookalikes += other.lookalikes
 	m.hasFraction = m.hasFraction || other.hasFraction
 }
 
@@ -152,7 +179,7 @@ var identifier = regexp.MustCompile(`^[A-Z ./_-]*\d[A-Z\d ./_-]*[a-z]?$`)
 // areIdentifiers reports whether the column's numbers name things, because they are whole and occur among codes.
 func (m *mixture) areIdentifiers() bool {
 	hasCodes := m.codes.count > 0 || slices.ContainsFunc(m.classes[wordClass].examples, identifier.MatchString)
-	return hasCodes && !m.hasFraction && m.formatted.count == 0
+	return hasCodes && !m.hasFraction && m.formatted.count == 0 || m.lookalikes == m.classes[numberClass].count
 }
 
 // questionMixture adds a question to a column that is text only because of a few values.
@@ -161,9 +188,17 @@ func (c *csvFormat) questionMixture(g *guess) {
 		return
 	}
 	cause, remedy := g.mixture.explain(syntax.Quote(g.name), c.options.Null)
-	if cause != "" {
-		question := fmt.Sprintf("column %s would be compared as text because of %s; to read it as text, set types to '%[1]s text'; %[3]s", g.name, cause, remedy)
-		c.inferred[g.name] = csvColumn{question: question}
+	if cause == "" {
+		return
+	}
+	question := fmt.Sprintf("column %s would be compared as text because of %s; to read it as text, set types to '%[1]s text'; %[3]s", g.name, cause, remedy)
+	c.inferred[g.name] = decision{question: question}
+
+	// Failed formulas leave no doubt about the type. With it, arithmetic compiles, and then fails with the question.
+	typed, others := g.mixture.divide()
+	hasOnlyErrors := others.count > 0 && !slices.ContainsFunc(others.examples, func(text string) bool { return !isErrorCell(text) })
+	if hasOnlyErrors && !c.table.LacksStoredTypes {
+		g.kind = typed.kind
 	}
 }
 
@@ -177,18 +212,28 @@ func (m *mixture) explain(name string, nulls []string) (cause, remedy string) {
 	}
 
 	isNumber := typed.kind.IsNumber()
-	cast := fmt.Sprintf("try_cast(%s AS %v) then converts it", name, typed.kind)
+	nullSteps := ""
+	if !others.mayHoldValues && m.codes.count == 0 && others.arePlaceholders(maxExamples) {
+		nullSteps = nullRemedy(others.examples, nulls)
+	}
+
+	// A remedy may turn only words into NULL. Unlike try_cast, a cast fails for a value that it cannot convert.
+	tryCast := fmt.Sprintf("try_cast(%s AS %v) then converts it", name, typed.kind)
 	switch {
 	case isNumber && m.areIdentifiers():
 		return "", ""
-	case others.count > 0 && m.codes.count == 0 && others.arePlaceholders(maxExamples):
-		return others.list(), cmp.Or(nullRemedy(others.examples, nulls), cast)
-	case isNumber && m.formatted.count > 0:
+	case nullSteps != "":
+		return others.list(), nullSteps
+	case isNumber && m.formatted.count > 0 && others.count == 0:
 		return m.formatted.list(), "replace and a cast to numeric then convert it"
+	case others.mayHoldValues:
+		return others.list(), fmt.Sprintf("to read it as %v, correct those values in the file", typed.kind)
+	case others.count > 0 && m.displayed+m.formatted.count > 0:
+		return others.list(), "to read those values as NULL, remove any quotes around them, and list them in null_values"
 	case others.count > 0:
-		return others.list(), cast
+		return others.list(), tryCast
 	case m.codes.count > 0:
-		return m.codes.list(), cast
+		return m.codes.list(), fmt.Sprintf("to read it as a number, set types to '%s numeric'", name)
 	}
 	return "", ""
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/internal/numbertext"
+	"github.com/millrace/millrace/io/internal/timetext"
 )
 
-// A notation is a way in which people write numbers or dates in CSV cells.
+// A notation is a way in which people write numbers or dates in CSV cells, or dates in JSON strings.
 type notation uint8
 
 const (
@@ -19,7 +20,7 @@ const (
 	decimalComma                 // 1.200,5
 	dayFirst                     // 31/01/2024
 	monthFirst                   // 01/31/2024
-	eitherFirst                  // 01/01/2024, which needs no order
+	eitherFirst                  // 01/01/2024 and 31 Jan 2024, which need no order
 	yearFirst                    // 24/01/31
 	notationCount
 )
@@ -43,20 +44,11 @@ func (n notation) standardize(cell string) (string, bool) {
 	case cell == "" || n == standard:
 		return cell, true
 	case n == decimalPoint:
-		return standardNumber(cell, numbertext.Format{Decimal: '.', Thousands: ','})
+		return numbertext.Parse(cell, '.')
 	case n == decimalComma:
-		return standardNumber(cell, numbertext.Format{Decimal: ',', Thousands: '.'})
+		return numbertext.Parse(cell, ',')
 	}
 	return standardDate(cell, n), true
-}
-
-func standardNumber(cell string, f numbertext.Format) (string, bool) {
-	if strings.ContainsAny(cell, "\u00a0\u202f") {
-		f.Thousands = ' '
-	}
-	var buffer [32]byte
-	number, ok := f.Append(buffer[:0], []byte(cell))
-	return string(number), ok
 }
 
 // splitDate returns the parts of a date that starts with one or two digits, or three empty strings.
@@ -72,9 +64,25 @@ func splitDate(date string) (first, second, third string) {
 // hasShortYear reports whether a cell has the form of a date with a year of two digits. With periods, all parts must
 // have two digits, because 1.2.10 is a version.
 func hasShortYear(cell string) bool {
-	date, _, _ := strings.Cut(strings.Trim(cell, " \t"), " ")
+	cell = strings.Trim(cell, " \t")
+	if d, ok := timetext.SplitDate(cell); ok {
+		return len(d.Year) == 2
+	}
+	date, _ := cutClock(cell)
 	_, _, third := splitDate(date)
 	return len(third) == 2 && (len(date) == len("31.01.24") || !strings.Contains(date, "."))
+}
+
+// isDotted reports whether a cell starts like 31.01.2024.
+func isDotted(cell string) bool {
+	day, month, _ := splitDate(strings.Trim(cell, " \t"))
+	return strings.Contains(cell, day+"."+month+".") && month != "" && month[0]-'0' <= 9
+}
+
+// cutClock separates a date of digits from its time of day.
+func cutClock(cell string) (date, clock string) {
+	date, clock, _ = strings.Cut(cell, " ")
+	return strings.TrimSuffix(date, ","), clock
 }
 
 // fullYear returns the year from 1970 to 2069 that ends in two digits, as PostgreSQL does.
@@ -85,27 +93,33 @@ func fullYear(digits string) string {
 	return "19" + digits
 }
 
-// standardDate converts a cell such as 31.1.2024 9:30. It returns any other cell unchanged.
+// standardDate converts a cell such as 31.1.2024 9:30 or Jan 31, 2024. It returns any other cell unchanged.
 func standardDate(cell string, order notation) string {
-	date, clock, hasClock := strings.Cut(cell, " ")
-	day, month, year := splitDate(date)
-	switch order {
-	case monthFirst:
-		day, month = month, day
-	case yearFirst:
-		day, year = year, day
+	d, isEvident := timetext.SplitDate(cell)
+	if !isEvident {
+		var date string
+		date, d.Clock = cutClock(cell)
+		d.Day, d.Month, d.Year = splitDate(date)
 	}
-	if len(year) == 2 && order != eitherFirst && hasShortYear(date) {
-		year = fullYear(year)
-	}
-	if len(year) != len("2024") || order == eitherFirst && twoDigits(day) != twoDigits(month) {
+	switch {
+	case order == monthFirst && !isEvident:
+		d.Day, d.Month = d.Month, d.Day
+	case order == yearFirst && (!isEvident || len(d.Year) == 2):
+		d.Day, d.Year = d.Year, d.Day
+	case order == eitherFirst && !isEvident && twoDigits(d.Day) != twoDigits(d.Month):
 		return cell
 	}
-	date = year + "-" + twoDigits(month) + "-" + twoDigits(day)
-	if !hasClock {
+	if len(d.Year) == 2 && order != eitherFirst && hasShortYear(cell) {
+		d.Year = fullYear(d.Year)
+	}
+	if len(d.Year) != len("2024") {
+		return cell
+	}
+	date := d.Year + "-" + twoDigits(d.Month) + "-" + twoDigits(d.Day)
+	if d.Clock == "" {
 		return date
 	}
-	return date + " " + standardClock(clock)
+	return date + " " + standardClock(d.Clock)
 }
 
 func twoDigits(digits string) string {
@@ -153,13 +167,27 @@ func (n notation) parse(t value.Type, cell string, zone *time.Location) (value.V
 	return v, nil
 }
 
+// isDisplayedNumber reports whether a cell is a number with either decimal separator.
+func isDisplayedNumber(cell string) bool {
+	return decimalPoint.kindOf(cell).IsNumber() || decimalComma.kindOf(cell).IsNumber()
+}
+
+// needsDateOrder reports whether a cell is a date, but not in the standard notation.
+func needsDateOrder(cell string) bool {
+	return !kindOfText(cell).IsTime() && (dayFirst.kindOf(cell).IsTime() || monthFirst.kindOf(cell).IsTime() || yearFirst.kindOf(cell).IsTime())
+}
+
+const dateOrderRemedy = "; for such dates, set date_order to 'dmy', 'mdy' or 'ymd'"
+
 // notationRemedy returns the option with which an invalid cell would fit type t, as the end of a message.
 func notationRemedy(t value.Type, cell string) string {
 	switch {
-	case t.Kind.IsNumber() && (decimalPoint.kindOf(cell).IsNumber() || decimalComma.kindOf(cell).IsNumber()) && strings.Contains(cell, ","):
-		return "; if the column has separators, set decimal to ',' or '.'"
-	case t.Kind.IsTime() && !kindOfText(cell).IsTime() && (dayFirst.kindOf(cell).IsTime() || monthFirst.kindOf(cell).IsTime() || yearFirst.kindOf(cell).IsTime()):
-		return "; for such dates, set date_order to 'dmy', 'mdy' or 'ymd'"
+	case t.Kind.IsNumber() && !kindOfText(cell).IsNumber() && isDisplayedNumber(cell):
+		return "; for such numbers, set decimal to ',' or '.'"
+	case t.Kind.IsTime() && needsDateOrder(cell):
+		return dateOrderRemedy
+	case mayHoldValue(cell):
+		return ""
 	}
 	return "; if the value stands for NULL, add it to null_values"
 }

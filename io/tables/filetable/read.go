@@ -349,6 +349,8 @@ func (r *reading) invalid(i int, cause error, otherRemedy string) error {
 		return value.Error("the value is NULL; correct it, or remove NOT NULL or the primary key from the column")
 	case r.slots[i].joined:
 		return fmt.Errorf("%w; the type was inferred only from the files that spell the name %s, so declare the columns in CREATE TABLE%s", cause, r.slots[i].Name, otherRemedy)
+	case r.slots[i].hasGivenType:
+		return fmt.Errorf("%w; correct the value, or change the column's entry in the option types%s", cause, otherRemedy)
 	case r.Inferred:
 		return fmt.Errorf("%w; the type was inferred from a sample, so set sample_rows to 0 to sample all rows, or give the type in the option types or in CREATE TABLE%s", cause, otherRemedy)
 	}

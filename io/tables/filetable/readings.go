@@ -1,6 +1,7 @@
 package filetable
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -9,16 +10,20 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 )
 
-// This file chooses the notation of each inferred CSV column. The sample is read in all notations, and a column takes the
+// This file chooses the notation of each inferred CSV column, and of dates in JSON. The sample is read in all notations, and a column takes the
 // one that fits all its cells. If two fit, the other columns decide. Otherwise a query that uses the column fails.
 
 // readings holds the sampled cells of a column, apart from markers such as NA.
 type readings struct {
 	kinds [notationCount]value.Kind
 	// example is the first cell that is text in the standard notation.
-	example  string
-	hasComma bool
-	// hasUndottedDate is set if a cell has a slash or a hyphen. Dates with periods always start with the day.
+	example string
+	// separated is the first cell with a period or a comma.
+	separated string
+	// isDisplayed is set if a cell has more than digits and periods, so that it is not an address or a version.
+	isDisplayed bool
+	lookalikes  lookalikes
+	// hasUndottedDate is set if a date has another form than 31.01.2024. Dates with periods always start with the day.
 	hasUndottedDate bool
 	// hasShortYear is set if a date has a year of two digits, which may also be its first part.
 	hasShortYear bool
@@ -61,6 +66,14 @@ func (r *readings) add(cell string, k value.Kind) {
 		r.hasFloat = true
 	}
 
+	if r.kinds[decimalPoint] != value.Text || r.kinds[decimalComma] != value.Text {
+		r.lookalikes.add(cell)
+		r.isDisplayed = r.isDisplayed || k == value.Text && strings.Trim(strings.TrimLeft(strings.TrimSpace(cell), "+-"), "0123456789.") != ""
+		if r.separated == "" && strings.ContainsAny(cell, ".,．，") {
+			r.separated = strings.Clone(cell)
+		}
+	}
+
 	for n := range notationCount {
 		// Only text and numbers with a period can differ between notations.
 		differs := k == value.Text || n == decimalComma && k.IsNumber() && k != value.BigInt
@@ -70,8 +83,7 @@ func (r *readings) add(cell string, k value.Kind) {
 			r.kinds[n] = widen(r.kinds[n], k)
 		default:
 			r.kinds[n] = widen(r.kinds[n], n.kindOf(cell))
-			r.hasComma = r.hasComma || strings.ContainsAny(cell, ",\u00a0\u202f")
-			r.hasUndottedDate = r.hasUndottedDate || k == value.Text && strings.ContainsAny(cell[:min(len(cell), 3)], "/-")
+			r.hasUndottedDate = r.hasUndottedDate || k == value.Text && !isDotted(cell)
 			r.hasShortYear = r.hasShortYear || r.kinds[n].IsTime() && hasShortYear(cell)
 		}
 	}
@@ -88,7 +100,9 @@ func (r *readings) merge(other *readings) {
 	if r.code == "" {
 		r.code = other.code
 	}
-	r.hasComma = r.hasComma || other.hasComma
+	r.separated = cmp.Or(r.separated, other.separated)
+	r.isDisplayed = r.isDisplayed || other.isDisplayed
+	r.lookalikes.merge(other.lookalikes)
 	r.hasUndottedDate = r.hasUndottedDate || other.hasUndottedDate
 	r.hasShortYear = r.hasShortYear || other.hasShortYear
 	r.hasFloat = r.hasFloat || other.hasFloat
@@ -101,7 +115,7 @@ func (r *readings) provenNumbers() notation {
 	switch {
 	case point && !comma:
 		return decimalPoint
-	case comma && !point && r.hasComma:
+	case comma && !point && r.isDisplayed:
 		return decimalComma
 	}
 	return standard
@@ -148,16 +162,16 @@ func (r *readings) choose(all notations) (n notation, question string) {
 		if proven := r.provenNumbers(); isText && proven != standard {
 			return proven, ""
 		}
-		if all.numbers == decimalComma && r.kinds[decimalComma].IsNumber() && (!isText || r.hasComma) {
+		if all.numbers == decimalComma && r.kinds[decimalComma].IsNumber() && (!isText || r.isDisplayed) {
 			return decimalComma, ""
 		}
-		if !isText || !r.hasComma {
+		if !isText || !r.isDisplayed {
 			return standard, ""
 		}
-		if all.numbers == decimalPoint || !strings.Contains(r.example, ",") {
+		if all.numbers == decimalPoint || r.separated == "" {
 			return decimalPoint, ""
 		}
-		return standard, fmt.Sprintf("the comma in %.40q may separate decimals or thousands; set decimal to ',' for the first, or to '.' for the second", r.example)
+		return standard, fmt.Sprintf("%.40q may have decimals or thousands; set decimal to the decimal separator, ',' or '.'", r.separated)
 
 	case r.kinds[dayFirst].IsTime() || r.kinds[monthFirst].IsTime() || r.kinds[yearFirst].IsTime():
 		if all.declaredDates != standard && !r.kinds[all.declaredDates].IsTime() {
@@ -182,20 +196,46 @@ func (r *readings) choose(all notations) (n notation, question string) {
 	return standard, ""
 }
 
-// A csvColumn has the decisions about an inferred column.
-type csvColumn struct {
+// A decision is the result of inference for a column.
+type decision struct {
 	notation notation
 	// question, if set, describes two readings and the option that selects one. A query must not use the column.
 	question string
 }
 
+// columnNotations has the notations of a table's columns.
+type columnNotations struct {
+	// numbers and dates are the notations that the options specify.
+	numbers, dates notation
+	// inferred has the decisions about the columns of an inferred table, by name.
+	inferred map[string]decision
+}
+
+// ofSlots returns the notation of each slot. It fails if a query uses a column that has two readings.
+func (c *columnNotations) ofSlots(r *reading) ([]notation, error) {
+	bySlot := make([]notation, len(r.slots))
+	for i, s := range r.slots {
+		column := c.inferred[s.Name]
+		if column.question != "" && r.isUsed(s) {
+			return nil, fmt.Errorf("%s: %s", r.pattern, column.question)
+		}
+		switch k := s.Type.Kind; {
+		case k.IsNumber():
+			bySlot[i] = cmp.Or(c.numbers, column.notation)
+		case k.IsTime():
+			bySlot[i] = cmp.Or(c.dates, column.notation)
+		}
+	}
+	return bySlot, nil
+}
+
 // resolve sets the notations and the kinds of the sampled columns. It keeps the kinds for which isFixed reports true.
-func (c *csvFormat) resolve(columns []*guess, isFixed func(name string) bool) {
+func (c *columnNotations) resolve(columns []*guess, isFixed func(name string) bool) {
 	all := notations{
 		declaredNumbers: c.numbers, declaredDates: c.dates,
 		numbers: consensus(columns, (*readings).provenNumbers), dates: consensus(columns, (*readings).provenDates),
 	}
-	c.inferred = map[string]csvColumn{}
+	c.inferred = map[string]decision{}
 	for _, g := range columns {
 		r := &g.readings
 		n, question := r.choose(all)
@@ -207,12 +247,14 @@ func (c *csvFormat) resolve(columns []*guess, isFixed func(name string) bool) {
 			}
 		} else if r.code != "" && !r.hasFloat && k == value.Double {
 			question = fmt.Sprintf("%.40q may be a code or have an exponent; set types to '%s double precision' for a number", r.code, g.name)
+		} else if k.IsNumber() && r.lookalikes.mayBeCodes(r.separated != "") {
+			question = r.lookalikes.question(g.name)
 		} else if k != value.Unknown {
 			g.kind = k
 		}
 		if question != "" {
 			question = fmt.Sprintf("column %s: %s; to read it as text, set types to '%[1]s text'", g.name, question)
 		}
-		c.inferred[g.name] = csvColumn{notation: n, question: question}
+		c.inferred[g.name] = decision{notation: n, question: question}
 	}
 }

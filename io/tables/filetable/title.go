@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/millrace/millrace/io/internal/filesource"
 )
@@ -29,7 +30,7 @@ func (c *csvFormat) isHeader(record []string) bool {
 // skipTitle adopts the header and the delimiter below the title of f, and reports whether there is one. h is the head
 // that starts with the first record.
 func (c *csvFormat) skipTitle(ctx context.Context, f filesource.File, h head) (found bool) {
-	looksClean := h.isTable() && !isTitle(h.first) && h.laterHeader() == 0
+	looksClean := h.isTable() && !isTitle(h.first) && h.laterHeader() == 0 && h.secondLine <= 2
 	if looksClean || c.table.Has("skip_lines") || !c.header {
 		return false
 	}
@@ -113,10 +114,35 @@ func (h head) isBelowTitle(above []string, delimiter rune) bool {
 
 	// The names could also be the first row of a table of text, so only the form of the title can tell.
 	title, rest, isPadded := strings.Cut(above[first], string(delimiter))
+	endsWithEmptyLine := isEmpty(above[len(above)-1])
 	if !isEmpty(rest) {
+		// A capitalized phrase is not the header of a row in lower case.
+		isPhrase := strings.HasPrefix(rest, " ") && startsWith(title, unicode.IsUpper)
+		areLowerCase := !slices.ContainsFunc(names, func(name string) bool { return !startsWith(name, unicode.IsLower) })
+		hasCapitalizedRows := slices.ContainsFunc(h.rows, func(row []string) bool {
+			return slices.ContainsFunc(row, func(cell string) bool { return startsWith(cell, unicode.IsUpper) })
+		})
+		return endsWithEmptyLine && isPhrase && areLowerCase && hasCapitalizedRows
+	}
+	return isPadded || strings.Contains(title, " ") || endsWithEmptyLine
+}
+
+func startsWith(text string, is func(rune) bool) bool {
+	return strings.IndexFunc(strings.TrimSpace(text), is) == 0
+}
+
+// mayStartWithPhrase reports whether the first line of f may be a title such as "Staff, May": an empty line follows it,
+// and it has a space after a delimiter, unlike the line of names below.
+func (c *csvFormat) mayStartWithPhrase(ctx context.Context, f filesource.File, h head) bool {
+	if h.secondLine <= 2 || len(h.rows) < 2 || !areNames(h.rows[0]) {
 		return false
 	}
-	return isPadded || strings.Contains(title, " ") || isEmpty(above[len(above)-1])
+	lines := c.firstLines(ctx, f)
+	if h.secondLine > len(lines) || strings.Trim(lines[h.secondLine-2], " \t"+string(c.options.Comma)) != "" {
+		return false
+	}
+	spaced := string(c.options.Comma) + " "
+	return strings.Contains(lines[0], spaced) && !strings.Contains(lines[h.secondLine-1], spaced) && c.options.Comment == 0
 }
 
 // doubtfulTitleError returns the error for a file whose header may be on the given line.

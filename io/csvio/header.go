@@ -60,7 +60,10 @@ func (p *parser) readNames() (h header, err error) {
 
 	// NUL is valid UTF-8, but is not text, and no name would match.
 	if slices.Contains(names.record, 0) && p.textOptions.Encoding == charset.Auto {
-		err = fmt.Errorf("%s has a NUL byte in its header; %s%s", p.in.File.Path, filesource.EncodingRemedy(p.language), p.rawBytesAdvice())
+		remedy := p.language.Pick(
+			"set Encoding to the file's encoding (charset.UTF16LE or charset.UTF16BE for UTF-16 without a byte order mark)",
+			"set encoding to the file's encoding ('UTF-16LE' or 'UTF-16BE' for UTF-16 without a byte order mark)")
+		err = fmt.Errorf("%s has a NUL byte in its header; %s%s", p.in.File.Path, remedy, p.rawBytesAdvice())
 	}
 	if err != nil {
 		return h, fmt.Errorf("reading header: %w", err)
@@ -93,6 +96,7 @@ func (p *parser) skipHeader(ctx context.Context) (names []string, err error) {
 
 	p.firstRow = h.end
 	p.checksTotals = !p.keepTotals
+	p.totalsContext = context.WithoutCancel(ctx)
 	p.useSpacing(ctx, h)
 	return h.names, p.skipTo(h.end)
 }

@@ -2,6 +2,7 @@ package csvio
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -40,6 +41,8 @@ type parser struct {
 	// checksTotals is set once the header has been read. firstRow is then the offset of the file's first row.
 	checksTotals bool
 	firstRow     int64
+	// totalsContext is for reading the file again, which may happen after the call that opened it has returned.
+	totalsContext context.Context
 }
 
 // A fieldSpan locates a field of a quoted record, either in parser.record or in parser.unescapeBuffer.

@@ -69,6 +69,23 @@ func TestALastLineOfTotalsNeedsAnOption(t *testing.T) {
 	}
 }
 
+func TestOtherTotalsAreRecognizedByTheirSum(t *testing.T) {
+	const rows = "city,amount\nParis,10\nRome,20\n"
+	for _, end := range []string{"Gesamtergebnis,30", "Total général,30", "Total general,30", "Total (2 rows),30", "Total,30\n\nExported 2024-05-01,\n"} {
+		if _, err := csvio.Rows(writeInputFile(t, rows+end), sales{}, 1); err == nil || !strings.Contains(err.Error(), "set SkipTotals") {
+			t.Errorf("%s: got %v", end, err)
+		}
+		checkRows(t, rows+end, sales{SkipTotals: true}, "{Paris 10}", "{Rome 20}")
+	}
+	checkRows(t, rows+"Total Recall,1990\n", sales{}, "{Paris 10}", "{Rome 20}", "{Total Recall 1990}")
+	checkRows(t, rows+"Ulm,30\n", sales{}, "{Paris 10}", "{Rome 20}", "{Ulm 30}")
+
+	large := "city,amount\n" + strings.Repeat("Paris,1\n", 400_000) + "Total general,400000\n"
+	if got := readtest.ReadAll(t, csvio.Source(writeInputFile(t, large), sales{SkipTotals: true, SingleLineRecords: true}), 3); len(got) != 400_000 {
+		t.Errorf("got %d rows", len(got))
+	}
+}
+
 func TestAPeriodThatMaySeparateThousandsNeedsAnOption(t *testing.T) {
 	const content = "city;amount\nParis;1.200\nRome;950\n"
 	checkRows(t, content, sales{Comma: ';'}, `!f.csv:2:7: column "amount": "1.200" may mean 1200 or have three decimals; set Decimal`)

@@ -52,8 +52,15 @@ func (p *parser) checkTotals() (isRow bool, err error) {
 	}
 	label, _ := p.label()
 	isEvident := footer == "" && slices.Contains(totalsWords, label)
-	if !isEvident && !p.hasSumOfColumn() {
-		return true, nil
+	if !isEvident {
+		hasSum, err := p.hasSumOfColumn()
+		if err != nil { // a long standard input cannot be read again, so the first word decides
+			word, _, _ := strings.Cut(label, " ")
+			hasSum = slices.Contains(totalsWords, word)
+		}
+		if !hasSum {
+			return true, nil
+		}
 	}
 
 	if p.skipTotals {
@@ -127,11 +134,11 @@ func (p *parser) addAmounts(sums map[summand]float64) {
 }
 
 // hasSumOfColumn reports whether the current line has the sum of the rows above it in some column. It reads the file
-// again, because other splits may have those rows. If that fails, it reports false.
-func (p *parser) hasSumOfColumn() bool {
+// again, because other splits may have those rows.
+func (p *parser) hasSumOfColumn() (bool, error) {
 	again, err := p.openRows(p.totalsContext, p.in.File, p.firstRow)
 	if err != nil {
-		return false
+		return false, err
 	}
 	defer again.in.Close()
 
@@ -140,7 +147,7 @@ func (p *parser) hasSumOfColumn() bool {
 	for {
 		err := again.next()
 		if err != nil && !isMalformed(err) {
-			return false
+			return false, err
 		}
 		if again.in.Offset() > p.in.Start() {
 			break
@@ -157,8 +164,8 @@ func (p *parser) hasSumOfColumn() bool {
 		// Each amount may have been rounded to cents.
 		tolerance := min(0.005*(rows+1), 0.001*math.Abs(total))
 		if math.Abs(sums[key]-total) < tolerance {
-			return true
+			return true, nil
 		}
 	}
-	return false
+	return false, nil
 }

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	stages "github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -24,6 +25,8 @@ type builder struct {
 	hasLocalDays bool        // a window of local days has been built
 	// filtered is the input of the latest filter, with that filter's conditions; see [builder.rangesOf].
 	filtered filteredNode
+	// copied is the result of [Query.copiedColumns].
+	copied logical.ColumnSet
 }
 
 func newBuilder(c *Catalog, p *model.Pipeline, s Statement, prefix string) *builder {

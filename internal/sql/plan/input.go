@@ -142,8 +142,9 @@ type Table struct {
 	NeedsHistory bool
 	// JoinedAsOf marks the columns that temporal joins use. It is nil without such a join.
 	JoinedAsOf []bool
-	// OnUse, if set, is called with the columns that each scan evaluates, even if it shares its source.
-	OnUse func(needed []bool)
+	// OnUse, if set, is called with the columns that each scan evaluates, even if it shares its source. Those
+	// that the query does more with than copy them are also marked as interpreted.
+	OnUse func(needed, interpreted []bool)
 	// OnStar, if set, is called if * stands for the columns.
 	OnStar func()
 

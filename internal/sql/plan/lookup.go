@@ -37,7 +37,7 @@ var eachLoad = model.WindowingStrategy{Windows: windowing.Global{}, Trigger: tri
 func (j *joinBuilder) reloading() model.PCollection[Pair] {
 	left := j.leftRows(physical.WhenInputEnds)
 	table := j.Right.Op.(*physical.Loads).Table.(*Table)
-	table.recordUse(j.Right.Node)
+	table.recordUse(j.Right.Node, nil)
 	first := len(j.pipeline.Nodes())
 	loads, columns := table.Reload(j.pipeline, j.names.Name("loads of "+table.Name))
 	j.describeNew(first, "table "+table.Name)

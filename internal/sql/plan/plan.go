@@ -141,6 +141,9 @@ func (q *Query) BuildStatement(p *model.Pipeline, s Statement, columns []*expr.E
 	root := planner.Plan(q.Node, columns)
 
 	b := newBuilder(q.catalog, p, s, s.scope)
+	if q.catalog.Transient { // a job with state needs a settled type for each column that it uses
+		b.copied = q.copiedColumns(columns)
+	}
 	first := len(p.Nodes())
 	r := b.build(root)
 	q.checkConstantClock(root)

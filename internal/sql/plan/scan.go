@@ -40,9 +40,11 @@ func (o *openTable) offerVersions() {
 }
 
 // recordUse passes the columns that the scan n evaluates to OnUse.
-func (t *Table) recordUse(n *physical.Node) {
+func (t *Table) recordUse(n *physical.Node, copied logical.ColumnSet) {
 	if t.OnUse != nil {
-		t.OnUse(lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return n.Needed[c] }))
+		needed := lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return n.Needed[c] })
+		interpreted := lists.Map(n.Logical.Defines, func(c *expr.Column) bool { return n.Needed[c] && !copied[c] })
+		t.OnUse(needed, interpreted)
 	}
 }
 
@@ -58,7 +60,7 @@ func (t *Table) recordTemporalUse(n *physical.Node) {
 
 // open adds the source of a table, unless the pipeline has it already and can share it. The node n is a scan of the table.
 func (b *builder) open(t *Table, n *physical.Node, inOrder bool) *openTable {
-	t.recordUse(n)
+	t.recordUse(n, b.copied)
 	if o := t.opened[b.pipeline]; o != nil {
 		return o
 	}

@@ -103,6 +103,8 @@ type Table struct {
 	CollectsRejected bool
 	// Used marks the key, the event time, and the columns that some query evaluates. It is complete only once the job runs.
 	Used []bool
+	// Interpreted marks the used columns that some query may do more with than copy them to its result.
+	Interpreted []bool
 	// AcceptsBatches, Ranges and Gate are set during Read; see [plan.Use]. A range may be that of a generated or implicit column.
 	AcceptsBatches bool
 	Ranges         []plan.Range

@@ -239,11 +239,19 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 		table.EventTime = t.columns[t.eventTime].Name
 	}
 	t.Used = make([]bool, len(t.Columns))
+	t.Interpreted = make([]bool, len(t.Columns))
 	table.OnStar = func() { t.IsExpanded = true }
-	table.OnUse = func(needed []bool) {
+	table.OnUse = func(needed, interpreted []bool) {
 		t.isRead = true
 		if t.eventTime >= 0 { // the source itself evaluates it
 			needed[t.eventTime] = true
+			interpreted[t.eventTime] = true
+		}
+
+		// A generated column interprets its arguments, even if it is only copied.
+		copy(interpreted[len(t.Columns):], needed[len(t.Columns):])
+		for i, isInterpreted := range t.neededStored(interpreted) {
+			t.Interpreted[i] = t.Interpreted[i] || isInterpreted || slices.Contains(t.Key, i)
 		}
 		for i, isNeeded := range t.neededStored(needed) {
 			t.Used[i] = t.Used[i] || isNeeded || slices.Contains(t.Key, i)

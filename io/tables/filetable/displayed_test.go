@@ -98,3 +98,18 @@ func TestATitleWithACommaAboveText(t *testing.T) {
 	expectError(t, "SELECT * FROM 'a.csv'", "set skip_lines to 2")
 	expectQuiet(t, "SELECT * FROM read_csv('a.csv', skip_lines => 2)", "Name,City / Ada,Paris")
 }
+
+func TestDoubtfulTextMayBeCopied(t *testing.T) {
+	for _, cells := range []string{"8|10|12|XL", "9%|10%"} {
+		inDirectory(t, column(cells))
+		rows := strings.ReplaceAll(cells, "|", " / a,")
+		for _, rest := range []string{"", " WHERE k = 'a'", " ORDER BY k", " LIMIT 9"} {
+			expectQuiet(t, "SELECT * FROM 'a.csv'"+rest, "k,v / a,"+rows)
+		}
+		for _, rest := range []string{" WHERE v > '9'", " ORDER BY v", " ORDER BY 2 LIMIT 1"} {
+			expectError(t, "SELECT * FROM 'a.csv'"+rest, "compared as text")
+		}
+		expectError(t, "SELECT v, greatest(v, '9') FROM 'a.csv'", "compared as text")
+		expectError(t, "SELECT max(v) FROM (SELECT * FROM 'a.csv') t", "compared as text")
+	}
+}

@@ -29,6 +29,9 @@ func whileWriting(t *testing.T, versions []string, query func(t *testing.T)) {
 			defer time.AfterFunc(time.Duration(i+1)*quietPeriod, func() { save(content) }).Stop()
 		}
 		query(t)
+
+		// The query may end as soon as it has seen a write, before that write has set the time of the file.
+		synctest.Wait()
 	})
 }
 

@@ -85,7 +85,7 @@ func TestMarkersMatterOnlyInColumnsThatAreUsed(t *testing.T) {
 	expectError(t, "SELECT min(n) FROM '*.csv'", "column n would be compared as text", "set null_values to 'XX'")
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', null_values => 'XX')", "min / 9")
 	expectQuiet(t, "SELECT min(n) FROM read_csv('*.csv', all_text => true)", "min / 10")
-	expectError(t, "SELECT n FROM read_csv('quoted', null_values => 'XX')", "try_cast(n AS bigint)")
+	expectError(t, "SELECT min(n) FROM read_csv('quoted', null_values => 'XX')", "try_cast(n AS bigint)")
 }
 
 func TestMostlyNumericColumnsNeedAnOption(t *testing.T) {

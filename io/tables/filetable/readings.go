@@ -199,7 +199,7 @@ func (r *readings) choose(all notations) (n notation, question string) {
 // A decision is the result of inference for a column.
 type decision struct {
 	notation notation
-	// question, if set, describes two readings and the option that selects one. A query must not use the column.
+	// question, if set, describes two readings and the option that selects one. A query may at most copy the column.
 	question string
 }
 
@@ -216,7 +216,10 @@ func (c *columnNotations) ofSlots(r *reading) ([]notation, error) {
 	bySlot := make([]notation, len(r.slots))
 	for i, s := range r.slots {
 		column := c.inferred[s.Name]
-		if column.question != "" && r.isUsed(s) {
+
+		// Text that is only copied is right under every reading.
+		isCopiedText := s.Type.Kind == value.Text && s.column < len(r.Interpreted) && !r.Interpreted[s.column]
+		if column.question != "" && r.isUsed(s) && !isCopiedText {
 			return nil, fmt.Errorf("%s: %s", r.pattern, column.question)
 		}
 		switch k := s.Type.Kind; {

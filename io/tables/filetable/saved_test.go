@@ -81,7 +81,7 @@ func TestADoubtfulReadingStopsUntilAnOptionSettlesIt(t *testing.T) {
 		{"Sales,May\nk,v\nx,1\ny,2\n", "set skip_lines to 1", answers{"skip_lines => 1": "2"}},
 	} {
 		inDirectory(t, files{"a.csv": c.content})
-		expectError(t, "SELECT * FROM 'a.csv'", "a.csv", c.remedy)
+		expectError(t, "SELECT max(v) FROM 'a.csv'", "a.csv", c.remedy)
 		for option, want := range c.maxByOption {
 			expectQuiet(t, "SELECT max(v) FROM read_csv('a.csv', "+option+")", "max / "+want)
 		}
@@ -96,7 +96,7 @@ func TestOnlyAColumnThatIsUsedIsDoubtful(t *testing.T) {
 
 func TestDatesMustFitTheDeclaredOrder(t *testing.T) {
 	inDirectory(t, files{"a.csv": "k,day\na,01/31/2024\n"})
-	expectError(t, "SELECT day FROM read_csv('a.csv', date_order => 'dmy')", "do not all fit date_order")
+	expectError(t, "SELECT max(day) FROM read_csv('a.csv', date_order => 'dmy')", "do not all fit date_order")
 }
 
 func TestEncodingsByName(t *testing.T) {

@@ -17,9 +17,6 @@ import (
 // A Func returns an error if a table must not store a row. Its argument is a pointer to the row, which it must not modify.
 type Func func(row any) error
 
-// Encoded is the row type of a table that stores encoded rows, such as a topic of upserts.
-type Encoded []byte
-
 type decoder struct {
 	input, row reflect.Type
 	checkFor   func(row reflect.Type) Func // nil if the decoder's rows need no check
@@ -44,8 +41,7 @@ func Register(input, row reflect.Type, checkFor func(row reflect.Type) Func) {
 
 // For returns the check for a table with the input c and the given row type. A decoder's check applies if both of its
 // types occur in or upstream of c, as elements or as the values of KVs. The input type alone suffices if no decoder's row
-// type occurs, because one function may both decode and convert a row. Encoded rows are exempt from that rule, because
-// they may be undecoded input. For returns nil if no check applies.
+// type occurs, because one function may both decode and convert a row. For returns nil if no check applies.
 func For(c *model.Collection, row reflect.Type) Func {
 	mu.Lock()
 	defer mu.Unlock()
@@ -70,7 +66,7 @@ func For(c *model.Collection, row reflect.Type) Func {
 		}
 	}
 	visit(c)
-	mayBeConverted := row != reflect.TypeFor[Encoded]() && !slices.ContainsFunc(decoders, func(d decoder) bool { return types[d.row] })
+	mayBeConverted := !slices.ContainsFunc(decoders, func(d decoder) bool { return types[d.row] })
 	for _, d := range decoders {
 		if d.checkFor != nil && types[d.input] && (types[d.row] || mayBeConverted) {
 			return d.checkFor(row)

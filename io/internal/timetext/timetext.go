@@ -115,9 +115,6 @@ func parseEpoch(s string, digits int) (time.Time, bool) {
 // prefixLen returns the length of the longest prefix of s that consists of chars.
 func prefixLen(s, chars string) int { return len(s) - len(strings.TrimLeft(s, chars)) }
 
-// WrongUnitWarning is the message for a time for which [LikelierLayout] has a result.
-const WrongUnitWarning = "a Unix time is read as January 1970, but would be recent in a larger unit"
-
 // LikelierLayout returns the epoch layout with a larger unit in which a number is a time from 2005 to 2049, or "".
 func LikelierLayout(layout string, number float64) string {
 	const year2005, year2050 = 1104537600, 2524608000

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
-	"os"
 	"path/filepath"
 	"runtime"
 	"strings"

@@ -86,7 +86,7 @@ func TestRandomTransactionsWithRestarts(t *testing.T) {
 			c := newCluster(t)
 			c.setPartitions(partitions)
 			dir := t.TempDir()
-			script := c.seats("") + "CREATE MATERIALIZED VIEW marks AS SELECT * FROM t WHERE id > 5;" + strings.Replace(seatsView, "FROM t", "FROM t WHERE id <= 5", 1)
+			script := c.seats(completeEvents+", assume_ordered_timestamps = true") + "CREATE MATERIALIZED VIEW marks AS SELECT * FROM t WHERE id > 5;" + strings.Replace(seatsView, "FROM t", "FROM t WHERE id <= 5", 1)
 			if seed >= 2 {
 				script = strings.Replace(script, "id int", "id int, at timestamp, WATERMARK FOR at AS at", 1)
 			}

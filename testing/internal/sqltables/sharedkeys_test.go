@@ -233,7 +233,7 @@ func TestTheEventsOfARowAreInSeveralPartitions(t *testing.T) {
 			c.produceInPartition("in", (first+i)%2, event)
 		}
 		sqljob.Start(t, c.seats(", to_end = true")+allSeats).Fails("in several partitions", "assume_ordered_timestamps = true")
-		sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true, assume_ordered_timestamps = true")+allSeats), "seats\nd1\n")
+		sqljob.Equal(t, sqljob.Run(t, c.seats(", to_end = true, assume_ordered_timestamps = true"+completeEvents)+allSeats), "seats\nd1\n")
 	}
 }
 

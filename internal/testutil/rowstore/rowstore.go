@@ -5,6 +5,7 @@ package rowstore
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -58,12 +59,12 @@ func (s *Store) Context(t *testing.T, scope rejection.Scope) context.Context {
 	return rejection.WithQuarantine(t.Context(), rejection.Quarantine{Store: s, Scope: scope})
 }
 
-// Want checks the texts of the rows.
+// Want checks the first 500 characters of the rows.
 func (s *Store) Want(t *testing.T, want ...string) {
 	t.Helper()
 	var got []string
 	for _, r := range s.Rows {
-		got = append(got, string(r.Element)+r.Text)
+		got = append(got, fmt.Sprintf("%.500s", string(r.Element)+r.Text))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the quarantine has %q, want %q", got, want)

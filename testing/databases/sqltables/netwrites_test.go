@@ -183,5 +183,5 @@ func TestWorkersQuarantineAnAppendedRowWithADuplicateKey(t *testing.T) {
 	worker.Await("1 2 3", d.text("SELECT id FROM ids ORDER BY id"))
 	worker.AwaitOutput("are quarantined")
 	worker.Stop()
-	sqljob.Contains(t, worker.Output(), "rows=1 ", `{\"id\":2}`)
+	sqljob.Contains(t, worker.Output(), "rows=1 ", "the row with the ID", "duplicate key")
 }

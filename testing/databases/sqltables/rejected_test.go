@@ -36,7 +36,7 @@ func TestTheRemedyForARowThatTheDatabaseRejects(t *testing.T) {
 		job := sqljob.Serve(t, script, dir, "-quarantine-after", "1")
 		job.Await("a21 b3", d.rowsOf("totals"))
 		d.exec("UPDATE orders SET n = 300, version = 5 WHERE id = 3")
-		job.AwaitOutput(`\"n\":300`)
+		job.AwaitOutput(`the row with the key {\"shop\":\"b\"}`)
 		sqljob.Equal(t, d.rowsOf("totals")(), "a21 b3")
 		d.exec("UPDATE orders SET n = 30, version = 6 WHERE id = 3")
 		job.Await("a21 b30", d.rowsOf("totals"))
@@ -44,6 +44,7 @@ func TestTheRemedyForARowThatTheDatabaseRejects(t *testing.T) {
 
 		const stale = "keeps any earlier row of its key"
 		sqljob.Contains(t, job.Output(), "rows that the destination rejects are quarantined", stale)
+		sqljob.Lacks(t, job.Output(), `\"n\":300`)
 		lines := quarantined(t, dir)
 		sqljob.Contains(t, lines, `"element":{"shop":"long","n":4},"key":{"shop":"long"}`, `"element":{"shop":"b","n":300}`, stale)
 		sqljob.Equal(t, fmt.Sprint(strings.Count(lines, "\n")), "2")

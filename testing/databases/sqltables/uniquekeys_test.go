@@ -264,6 +264,9 @@ func TestAJobWithoutAKeyStageMovesToKafkaAndBack(t *testing.T) {
 	sqljob.Run(t, script, append(flags, "-save-to", saved)...)
 	r.exec("TRUNCATE deletions")
 	sqljob.Run(t, script, "-restore", saved, "-plan-diff", "-strict", "-forbid-rebuild")
+
+	// Each table has had its own slot on Kafka, so the direct runner needs to know whether it keeps that.
+	script = strings.ReplaceAll(script, "'postgres-cdc'", "'postgres-cdc', share_slot = false")
 	dir = t.TempDir()
 	job := r.catchUp(script, directFlags(dir, "-restore", saved)...)
 	job.Stop()

@@ -113,3 +113,11 @@ func TestDoubtfulTextMayBeCopied(t *testing.T) {
 		expectError(t, "SELECT max(v) FROM (SELECT * FROM 'a.csv') t", "compared as text")
 	}
 }
+
+func TestDoubtfulTextMayBeConvertedWithTryCast(t *testing.T) {
+	inDirectory(t, column("9|100|20|kg"))
+	expectQuiet(t, "SELECT max(try_cast(v AS int)) FROM 'a.csv'", "max / 100")
+	expectError(t, "SELECT max(try_cast(v AS int)), max(v) FROM 'a.csv'", "compared as text")
+	expectError(t, "SELECT count(*) FILTER (WHERE v > '9') FROM 'a.csv'", "compared as text")
+	expectError(t, "SELECT v, count(*) FROM 'a.csv' GROUP BY v", "compared as text")
+}

@@ -15,4 +15,5 @@ var corrections = []correction{
 	{"values/[a-z]+/infer", differentAnswer, "a marker such as unknown is NULL, and no longer makes its column text"},
 	{"values/(dates|dotted-dates|times)/infer", newRefusal, "times with a few other words are no longer compared as text"},
 	{"values/dotted-dates/", differentAnswer, "31.01.2024 is inferred as a date, and no longer as text"},
+	{"values/dotted-dates/try-cast", newRefusal, "a failed formula among dates needs null_values, because the column is no longer text"},
 }

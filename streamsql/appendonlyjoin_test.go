@@ -65,11 +65,9 @@ func jobsToEdit() map[string]func(*testing.T) *scriptJob {
 		"rows":    func(t *testing.T) *scriptJob { return storedJoin(t, "rows") },
 		"pages": func(t *testing.T) *scriptJob {
 			j := newJoiningJob(t)
-			j.tables = inPages + j.tables
 			j.want(joinedRows, appendOnlyJoin)
 			return j
 		},
-		// A large key is saved in chunks, to which later checkpoints append.
 		"large key": func(t *testing.T) *scriptJob {
 			j := newJoiningJob(t)
 			for range 3 {

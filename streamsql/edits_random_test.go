@@ -114,7 +114,7 @@ func checkRandomEdits(t *testing.T, seed uint64) {
 	}
 	j := newScriptJob(t)
 	if seed%2 == 1 {
-		j.tables = inPages + j.tables
+		j.tables = labeled + j.tables
 	}
 	j.ignored = s.isPartial
 	j.checkpoints.AllowDropped = true

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/state/inspect"
@@ -224,31 +223,6 @@ func TestATopOfWindowsFollowsEarlyAndLateResults(t *testing.T) {
 	streamtest.Collect(t, transforms.Changes(best)).Want(t, change{Kind: transforms.Insert, New: "a 10"},
 		change{Kind: transforms.Update, Old: "a 10", New: "b 20"}, change{Kind: transforms.Update, Old: "b 20", New: "a 410"})
 	streamtest.Run(t, &p)
-}
-
-func TestOnlyANewJobThatDependsOnExpiryGetsItsVersion(t *testing.T) {
-	const overTable = "CREATE TABLE u (id bigint PRIMARY KEY) WITH (connector = 'log'); INSERT INTO out SELECT concat(id) FROM u;"
-	for _, c := range []struct {
-		stored resolved.Record
-		query  string
-		want   int
-	}{
-		{resolved.Record{IsNew: true}, unionOfWindows + late, 4},
-		{resolved.Record{IsNew: true}, topOfWindows + early, 4},
-		{resolved.Record{IsNew: true}, "SELECT concat(w, n) FROM daily" + late, 2},
-		{resolved.Record{PlanVersion: 2}, unionOfWindows + late, 2},
-		{resolved.Record{}, unionOfWindows + late, 1},
-	} {
-		var p model.Pipeline
-		withdraw := resolved.Offer(&p, resolved.StoredJob{Read: func() (resolved.Record, error) { return c.stored, nil }})
-		j := newExpiryJob(t, overTable, c.query)
-		j.unread = map[string]bool{}
-		j.program(&p)
-		withdraw()
-		if got := resolved.RecordOf(&p).PlanVersion; got != c.want || p.Err() != nil {
-			t.Errorf("%s after %+v: got version %d and error %v, want %d", c.query, c.stored, got, p.Err(), c.want)
-		}
-	}
 }
 
 // An open window has results that the edited query could not retract.

@@ -9,12 +9,15 @@ import (
 
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/testing/streamtest"
 )
 
-const inPages = "SET plan_version = 5;"
+// Version 5 adds a label to the names of joins.
+const labeled = "SET plan_version = 5;"
 
 // paddedJoin has rows of 200 bytes, so that the rows of a shop need several pages. The amounts are not part of its key.
-const paddedJoin = inPages + `CREATE VIEW padded AS SELECT id, shop, cents, lpad(id::text, 200) AS name FROM t;
+const paddedJoin = labeled + `CREATE VIEW padded AS SELECT id, shop, cents, lpad(id::text, 200) AS name FROM t;
 	INSERT INTO out SELECT ltrim(l.name) || '-' || coalesce(ltrim(r.name), '0')
 	FROM (SELECT * FROM padded WHERE id < 100) l LEFT JOIN (SELECT * FROM padded WHERE id >= 100) r ON l.shop = r.shop
 	AND l.cents <= r.cents AND l.cents >= r.cents`
@@ -76,15 +79,16 @@ func TestAStoredPagedJoinOpens(t *testing.T) {
 }
 
 func TestAChangeOfThePlanVersionRebuildsAJoinOfTables(t *testing.T) {
-	for _, settings := range [][2]string{{"", inPages}, {inPages, "SET plan_version = 1;"}} {
+	for _, settings := range [][2]string{{"", labeled}, {labeled, "SET plan_version = 1;"}} {
 		j := newTableJoinJob(t)
 		j.want(tableJoinRows, settings[0]+tableJoin)
 		j.continueTableJoin(settings[1] + tableJoin)
 	}
 }
 
+// The job is unknown while its pipeline is built, so the name of the join follows the setting.
 func TestAChangeOfThePlanVersionCannotEmptyAJoinOfStreams(t *testing.T) {
-	for _, settings := range [][2]string{{"", inPages}, {inPages, "SET plan_version = 1;"}} {
+	for _, settings := range [][2]string{{"", labeled}, {labeled, "SET plan_version = 1;"}} {
 		j := newJoiningJob(t)
 		j.want(joinedRows, settings[0]+appendOnlyJoin)
 		j.refuses(settings[1]+appendOnlyJoin, "JOIN of a and b", "undo the edit")
@@ -92,27 +96,63 @@ func TestAChangeOfThePlanVersionCannotEmptyAJoinOfStreams(t *testing.T) {
 	}
 }
 
-func TestOnlyANewJobWithAJoinGetsPages(t *testing.T) {
+// buildOn returns the pipeline of a script that continues a stored job.
+func buildOn(t *testing.T, stored resolved.Record, sql string) *model.Pipeline {
+	j := newScriptJob(t)
+	j.unread = map[string]bool{}
+	p := new(model.Pipeline)
+	defer resolved.Offer(p, resolved.StoredJob{Read: func() (resolved.Record, error) { return stored, nil }})()
+	j.addScript(p, sql)
+	if err := p.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func namesOf(p *model.Pipeline) (names []string) {
+	for _, n := range p.Nodes() {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+func TestAJobKeepsItsPlanVersion(t *testing.T) {
 	for _, c := range []struct {
 		stored resolved.Record
 		sql    string
 		want   int
 	}{
-		{resolved.Record{IsNew: true}, tableJoin, 5},
-		{resolved.Record{IsNew: true}, appendOnlyJoin, 5},
-		{resolved.Record{IsNew: true}, strings.Replace(appendOnlyJoin, "<= b.cents", "< b.cents + 1", 1), 0},
+		{resolved.Record{IsNew: true}, tableJoin, 4},
+		{resolved.Record{IsNew: true}, "INSERT INTO out SELECT shop FROM a", 4},
 		{resolved.Record{PlanVersion: 2}, tableJoin, 2},
+		{resolved.Record{PlanVersion: 5}, "SET plan_version = 2;" + tableJoin, 2},
 		{resolved.Record{}, appendOnlyJoin, 1},
 	} {
-		j := newScriptJob(t)
-		j.unread = map[string]bool{}
-		var p model.Pipeline
-		withdraw := resolved.Offer(&p, resolved.StoredJob{Read: func() (resolved.Record, error) { return c.stored, nil }})
-		j.addScript(&p, c.sql)
-		withdraw()
-		if got := resolved.RecordOf(&p).PlanVersion; got != c.want || p.Err() != nil {
-			t.Errorf("%s after %+v: got version %d and error %v, want %d", c.sql, c.stored, got, p.Err(), c.want)
+		if got := resolved.RecordOf(buildOn(t, c.stored, c.sql)).PlanVersion; got != c.want {
+			t.Errorf("%s after %+v: got version %d, want %d", c.sql, c.stored, got, c.want)
 		}
+	}
+}
+
+func TestAKnownJobKeepsItsJoinOfStreamsInEveryPlanVersion(t *testing.T) {
+	inVersion := func(version int) string { return fmt.Sprint("SET plan_version = ", version, ";", appendOnlyJoin) }
+	for _, from := range []int{1, 5} {
+		want := namesOf(buildOn(t, resolved.Record{IsNew: true}, inVersion(from)))
+		for to := 1; to <= 5; to++ {
+			got := namesOf(buildOn(t, resolved.Record{PlanVersion: from, Names: want}, inVersion(to)))
+			if !slices.Equal(got, want) {
+				t.Errorf("from version %d to %d: got the transforms %q, want %q", from, to, got, want)
+			}
+		}
+	}
+}
+
+func TestATestGetsThePlanVersionOfANewJob(t *testing.T) {
+	var p model.Pipeline
+	orders := streamtest.NewStream[Order](&p).End().Collection()
+	streamsql.Query[Line](&p, "shops", "SELECT shop FROM orders", streamsql.Input("orders", orders))
+	if got := resolved.RecordOf(&p).PlanVersion; got != 4 || p.Err() != nil {
+		t.Errorf("got version %d and error %v, want 4", got, p.Err())
 	}
 }
 
@@ -133,10 +173,7 @@ func TestARestartGivesEachScriptOfAProgramItsPlan(t *testing.T) {
 				if err := p.Err(); err != nil {
 					t.Fatal(err)
 				}
-				for _, n := range p.Nodes() {
-					names = append(names, n.Name)
-				}
-				return resolved.RecordOf(&p), names
+				return resolved.RecordOf(&p), namesOf(&p)
 			}
 
 			record, want := build(resolved.Record{IsNew: true})

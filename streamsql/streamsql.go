@@ -62,9 +62,9 @@ type Option func(*script.Session)
 // Otherwise such a query is a construction error. The statement SET allow_unbounded_state = true has the same effect.
 func AllowUnboundedState() Option { return func(s *script.Session) { s.AllowUnboundedState = true } }
 
-// PlanVersion selects the version of the planner, like the statement SET plan_version. Under millrace.Main, a new job gets
-// the version it needs, and a stored job keeps its own. Other programs build their pipeline before they know the job, and
-// get version 1 without this option. See docs/sql/plans.md.
+// PlanVersion selects the shape of the graph, like the statement SET plan_version. A new job under millrace.Main and a test
+// get version 4, and a stored job keeps its own. Other programs build their pipeline before they know the job, and get
+// version 1 without this option. See docs/sql/plans.md.
 func PlanVersion(version int) Option {
 	return func(s *script.Session) { syntax.Pos{}.Check(s.SetPlanVersion(version)) }
 }

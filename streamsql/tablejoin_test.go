@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/state/inspect"
+	"github.com/millrace/millrace/internal/state/joinpage"
 )
 
 // A join of tables stores a pane for each row, and no results. Shop x has several rows on each side.
@@ -60,6 +61,17 @@ func TestStoredJoinsOfTablesOpen(t *testing.T) {
 	}
 }
 
+// storesPages reports whether the job's last checkpoint has a join that stores only its rows.
+func (j *scriptJob) storesPages() bool {
+	j.Helper()
+	c, err := inspect.Open(j.checkpoints.Dir)
+	if err != nil {
+		j.Fatal(err)
+	}
+	defer c.Close()
+	return slices.ContainsFunc(c.States, func(s *inspect.State) bool { return s.Name == joinpage.State })
+}
+
 // Each condition is equivalent to that of tableJoin.
 func TestAJoinOfTablesStoresResultsOnlyIfAConditionMayFailOrChange(t *testing.T) {
 	for condition, storesResults := range map[string]bool{
@@ -75,10 +87,10 @@ func TestAJoinOfTablesStoresResultsOnlyIfAConditionMayFailOrChange(t *testing.T)
 		t.Run(condition, func(t *testing.T) {
 			sql := strings.Replace(tableJoin, "l.cents <= r.cents", condition, 1)
 			j := newTableJoinJob(t)
-			if slices.ContainsFunc(j.pipeline(sql).Nodes(), plan.HasRepeatableResults) == storesResults {
+			j.want(tableJoinRows, sql)
+			if j.storesPages() == storesResults {
 				t.Errorf("the join stores its results: %t, want %t", !storesResults, storesResults)
 			}
-			j.want(tableJoinRows, sql)
 			j.continueTableJoin(sql)
 		})
 	}
@@ -88,7 +100,9 @@ func TestAJoinOfTablesStoresResultsOnlyIfAConditionMayFailOrChange(t *testing.T)
 func TestAJoinOnAComputedColumnStoresNoResults(t *testing.T) {
 	const sql = `CREATE VIEW r AS SELECT id, shop, cents + 1 AS above FROM t WHERE id >= 10;
 		INSERT INTO out SELECT l.id || '-' || r.id FROM t l JOIN r ON l.shop = r.shop AND l.cents < r.above`
-	if !slices.ContainsFunc(newScriptJob(t).pipeline(sql).Nodes(), plan.HasRepeatableResults) {
+	j := newScriptJob(t)
+	j.want("", sql)
+	if !j.storesPages() {
 		t.Error("the join stores its results")
 	}
 }

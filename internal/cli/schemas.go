@@ -26,7 +26,8 @@ func (p *Program) buildOnStoredJob(ctx context.Context, pipeline *model.Pipeline
 		// -explain reads no state, and contacts no broker, except when millrace upgrade checks its new program. That
 		// program may be valid only with the stored columns.
 		if p.explain && p.completeUpgrade == "" {
-			return resolved.Record{IsNew: true}, nil
+			// A portable runner cannot store a plan version, so none of its jobs gets that of a new one.
+			return resolved.Record{IsNew: p.Backend.Role().Runner != Distributed, Names: []string{}}, nil
 		}
 		record, readErr = p.Backend.StoredSchemas(ctx)
 		return record, readErr

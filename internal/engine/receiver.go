@@ -74,6 +74,8 @@ type Hooks struct {
 	// fields are required if [CanReplay] holds for the operator's output.
 	ReplayKey   func(k backend.Entry) (outdated bool)
 	ReplayTable *backend.Table
+	// ReplayFormer is like ReplayKey, for a key of the store's [backend.FormerState].
+	ReplayFormer func(e *backend.StoredEntry) error
 
 	// DescribeDue sets the Window of a status, and may correct its Due time. It is for diagnostics, as is HoldCause.
 	DescribeDue func(s TaskStatus) TaskStatus

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"reflect"
 	"slices"
 
@@ -125,13 +126,21 @@ func (rp *Replayer) Replay(first, end int, deliver func(rows int64) error) (r Re
 		rp.resultsVary = false
 		rp.hasOffsets = false
 		rp.task.beginUpdate(model.MinTimestamp)
-		err = hooks.ReplayTable.ScanStored(first, end, func(k backend.Entry) bool {
-			r.Outdated = hooks.ReplayKey(k) || r.Outdated
+		endKey := func() error {
 			if keys++; keys%replayBatchKeys == 0 && rp.task.err == nil {
 				rp.flushRows()
 			}
-			return rp.task.err == nil
+			return rp.task.err
+		}
+		err = hooks.ReplayTable.ScanStored(first, end, func(k backend.Entry) bool {
+			r.Outdated = hooks.ReplayKey(k) || r.Outdated
+			return endKey() == nil
 		})
+		if former := rp.task.cfg.Store.Former(); former != nil && err == nil {
+			err = former.Scan(first, end, func(e *backend.StoredEntry) error {
+				return errors.Join(hooks.ReplayFormer(e), endKey())
+			})
+		}
 		flush()
 	}()
 	r.Rows = rp.rows

@@ -120,15 +120,6 @@ func (ComparesTimestamps) isAnnotation() {}
 // HasComparesTimestamps reports whether n is marked with [ComparesTimestamps].
 func HasComparesTimestamps(n *model.Node) bool { return len(annotationsOf[ComparesTimestamps](n)) > 0 }
 
-// RepeatableResults marks a join whose functions give the same results in every version of the program that keeps its state.
-// A join of tables then need not store its results.
-type RepeatableResults struct{}
-
-func (RepeatableResults) isAnnotation() {}
-
-// HasRepeatableResults reports whether n is marked with [RepeatableResults].
-func HasRepeatableResults(n *model.Node) bool { return len(annotationsOf[RepeatableResults](n)) > 0 }
-
 // FailedPairs marks a join whose predicate may fail for a pair that is retracted later. The join then emits a result that
 // stands for the failure, which a transform with [WithholdsFailures] must consume.
 type FailedPairs struct {

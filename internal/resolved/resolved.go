@@ -6,6 +6,7 @@
 package resolved
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"sync"
@@ -64,22 +65,50 @@ func SchemaOf(n *model.Node) *Schema {
 	return nil
 }
 
+// A planVersion is shared by all transforms of a pipeline that have one.
 type planVersion struct {
 	plan.Annotation
 	number int
+	isSet  bool
 }
 
-// AttachPlanVersion makes runners store the version of the SQL plan that has added the transform n.
-func AttachPlanVersion(n *model.Node, version int) { plan.Annotate(n, planVersion{number: version}) }
+// AttachPlanVersion makes runners store the plan version of p with the transform n. A job has one version. That of a script
+// which has not set it takes precedence, because only such a script needs it at the next start.
+func AttachPlanVersion(p *model.Pipeline, n *model.Node, number int, isSet bool) {
+	shared := &planVersion{isSet: true}
+	for _, other := range p.Nodes() {
+		shared = cmp.Or(planVersionOf(other), shared)
+	}
+	if shared.isSet {
+		shared.number = number
+		shared.isSet = isSet
+	}
+	plan.Annotate(n, shared)
+}
 
-// PlanVersionOf returns the version that was attached to n last, or 0.
-func PlanVersionOf(n *model.Node) int {
-	for _, object := range slices.Backward(n.Functions) {
-		if v, ok := object.(planVersion); ok {
-			return v.number
+func planVersionOf(n *model.Node) *planVersion {
+	for _, object := range n.Functions {
+		if v, ok := object.(*planVersion); ok {
+			return v
 		}
 	}
+	return nil
+}
+
+// PlanVersionOf returns the version that is attached to n, or 0.
+func PlanVersionOf(n *model.Node) int {
+	if v := planVersionOf(n); v != nil {
+		return v.number
+	}
 	return 0
+}
+
+// IsTest reports whether p has a source that a test scripts, so that it cannot continue a stored job.
+func IsTest(p *model.Pipeline) bool {
+	return slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {
+		_, isScripted := n.Spec.(interface{ IsScriptedByTest() })
+		return isScripted
+	})
 }
 
 // A Record is what a job has stored. The zero value stands for a job that may have run without storing anything.
@@ -87,7 +116,7 @@ type Record struct {
 	// IsNew is set if the job has no state yet.
 	IsNew   bool
 	Schemas []Schema
-	// PlanVersion is the lowest version of any transform that has one, or 0.
+	// PlanVersion is 0 if the job has stored none. If its transforms disagree, it is the lowest.
 	PlanVersion int
 	// Names includes the names of all sources. It is nil if they are unknown, and empty if no source has stored state.
 	Names []string

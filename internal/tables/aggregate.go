@@ -37,8 +37,6 @@ type AggregateConfig struct {
 	PaneCount *int64
 	// Indexer is nil if the accumulators subtract values.
 	Indexer *Indexer
-	// AppendOnlyJoin replaces Indexer for a join that never retracts a result; see appendonlyjoin.go.
-	AppendOnlyJoin *Joiner
 	// PartSize is about the most results and retractions that one call of Flush emits for a join.
 	PartSize int
 }
@@ -111,8 +109,6 @@ type rareState struct {
 type change struct {
 	key backend.Entry
 	Pending
-	// lengths has those of the lists of an append-only join before the change.
-	lengths [2]int
 }
 
 // Pending describes elements whose results have not been emitted.
@@ -136,9 +132,7 @@ func (t *Aggregate) New(k backend.Entry) {
 		return
 	}
 	t.rows = append(t.rows, row{})
-	if t.AppendOnlyJoin == nil {
-		t.panes.Grow(int(k))
-	}
+	t.panes.Grow(int(k))
 	if t.Indexer != nil {
 		t.indexes = append(t.indexes, nil)
 	}
@@ -212,9 +206,6 @@ func (t *Aggregate) Resume(k backend.Entry, p Pending) { t.beginChange(k, p) }
 func (t *Aggregate) beginChange(k backend.Entry, p Pending) {
 	t.changed = append(t.changed, change{key: k, Pending: p})
 	t.rows[k].change = int32(len(t.changed))
-	if t.AppendOnlyJoin != nil {
-		t.changed[len(t.changed)-1].lengths = t.listLengths(k)
-	}
 }
 
 // CombineTimestamps combines the timestamp of a pane, which is [backend.Never] at first, with that of one more element.
@@ -235,7 +226,7 @@ func (t *Aggregate) PrepareIndex(k backend.Entry, port int, isRetraction bool) b
 	r := &t.rows[k]
 	g := t.group(k)
 	arrival := Arrival{Port: port, IsRetraction: isRetraction, Earlier: t.changed[r.change-1].Count - 1, HasFired: r.panes > 0}
-	if !t.Indexer.Wants(g, arrival) && !omitsResults(t.rareEmitted(k, r)) {
+	if !t.Indexer.Wants(g, arrival) {
 		return false
 	}
 
@@ -272,11 +263,8 @@ func (t *Aggregate) Compact(k backend.Entry) {
 func (t *Aggregate) dropIndex(k backend.Entry) {
 	x := t.indexes[k]
 	x.Compact(t.group(k))
-	switch x := x.(type) {
-	case *JoinIndex:
+	if _, isJoin := x.(*JoinIndex); isJoin {
 		t.ReplacePanes(k, t.Panes(k))
-	case *ComputedJoin:
-		t.ReplacePanes(k, t.computedPanes(k, x))
 	}
 	x.Discard()
 	t.indexes[k] = nil

@@ -39,13 +39,7 @@ func (t *Aggregate) ChangedKeys() int { return len(t.changed) }
 // fire emits the next pane of a key. For a join, it may emit only a part.
 func (t *Aggregate) fire(c *change, r *row) (isDone bool) {
 	t.room--
-	if t.AppendOnlyJoin != nil {
-		return t.emitNewPairs(c, r)
-	}
-
 	switch x := t.IndexOf(c.key).(type) {
-	case *ComputedJoin:
-		return t.emitComputedChanges(c, r, x)
 	case *JoinIndex:
 		// A consumer may select the on-time pane, so that must hold all results.
 		if t.join.isOpen || r.values > 0 && t.timing(c, r) != model.OnTime {

@@ -2,7 +2,6 @@ package tables
 
 import (
 	"math"
-	"reflect"
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
@@ -20,8 +19,6 @@ type joinPane struct {
 	// hasBegun is set once the pane has been counted, and meta describes it. Before that, only its timestamp is set.
 	hasBegun bool
 	meta     model.Meta
-	// left and right are the positions of the next pair of an append-only join.
-	left, right int
 }
 
 // openJoinPane starts the pane of a change. The previous pane of the key had the timestamp latest.
@@ -86,89 +83,4 @@ func (t *Aggregate) emitStoredChanges(c *change, r *row, x *JoinIndex) (isDone b
 		t.dropIndex(k)
 	}
 	return isDone
-}
-
-// emitComputedChanges is emitStoredChanges for a ComputedJoin.
-func (t *Aggregate) emitComputedChanges(c *change, r *row, x *ComputedJoin) (isDone bool) {
-	k := c.key
-	g := t.group(k)
-	if !t.join.isOpen {
-		t.openJoinPane(c, x.latest)
-		x.beginPane(g)
-	}
-
-	at := t.join.meta.Timestamp
-	t.enter(k, at)
-	limit, hasOtherPanes := t.partLimit(k, r)
-	size, isDone := x.nextPart(g, limit)
-	if size > 0 || hasOtherPanes {
-		t.Output.BeginUpdate(at)
-		t.retractPanes(k, r)
-		t.enter(k, at)
-		x.retractStale(g, &t.meta)
-		t.enterJoinPane(c, r)
-		x.emitFresh(g, &t.meta)
-		t.Output.EndUpdate()
-	}
-
-	t.room -= size
-	t.join.isOpen = !isDone
-	if !isDone {
-		return false
-	}
-	if x.endPane(g) {
-		*t.PaneCount++
-	}
-	if x.isSmall() {
-		t.dropIndex(k)
-	}
-	return true
-}
-
-// computedPanes returns the results of a small key as panes.
-func (t *Aggregate) computedPanes(k backend.Entry, x *ComputedJoin) []Pane {
-	var panes []Pane
-	x.eachResult(t.group(k), func(m *model.Meta, result any) {
-		list := reflect.New(x.ResultList)
-		list.Elem().Set(reflect.Append(list.Elem(), reflect.ValueOf(result).Elem()))
-		panes = append(panes, Pane{*m, list.Interface()})
-	})
-	sortPanes(panes)
-	if r := &t.rows[k]; t.Timestamps == model.Latest && r.values > 0 {
-		return x.withLatest(panes, x.latest, r.panes)
-	}
-	return panes
-}
-
-// ReplayOmittedResults calls visit for each result of a key that has been loaded without them. It reports whether the key is one.
-func (t *Aggregate) ReplayOmittedResults(k backend.Entry, visit func(m *model.Meta, result any)) bool {
-	r := &t.rows[k]
-	j := t.AppendOnlyJoin
-	saved := t.ownPanes(k)
-	switch {
-	case j != nil && r.hasPane:
-		saved[0].Contents = RowPanes(nil)
-	case omitsResults(saved):
-		j = t.Indexer.Join
-	default:
-		return false
-	}
-	g := t.group(k)
-	j.restoreComputed(g, saved[0]).eachResult(g, visit)
-	return true
-}
-
-// ExpectResults must be called after a key of a join with an Indexer has been restored. An append-only join may have saved
-// the key without its results, which must now be retractable.
-func (t *Aggregate) ExpectResults(k backend.Entry) {
-	saved := t.ownPanes(k)
-	if len(saved) != 1 || omitsResults(saved) || lenOf(saved[0].Contents) > 0 {
-		return
-	}
-	if t.Indexer.Join.hasSeveral(t.group(k)) {
-		saved[0] = savedRowPanes(saved[0].Meta, nil)
-	} else {
-		saved[0].Contents = t.BuildPane(t.Keys.Keys, k, t.Accs, k, nil)
-	}
-	t.ReplacePanes(k, saved)
 }

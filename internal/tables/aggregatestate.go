@@ -39,11 +39,7 @@ func (t *Aggregate) Restore(k backend.Entry, s KeyState) {
 	if s.NonEarlyPanes > 0 || s.IsClosed {
 		*t.rareStateOf(k) = rareState{nonEarlyPanes: s.NonEarlyPanes, isClosed: s.IsClosed}
 	}
-	if t.AppendOnlyJoin != nil {
-		t.restoreAppendOnly(k, s.Emitted)
-	} else {
-		t.ReplacePanes(k, s.Emitted)
-	}
+	t.ReplacePanes(k, s.Emitted)
 }
 
 func (t *Aggregate) rareStateOf(k backend.Entry) *rareState {
@@ -71,9 +67,6 @@ func (t *Aggregate) Panes(k backend.Entry) []Pane { return t.appendPanes(nil, k)
 
 func (t *Aggregate) appendPanes(panes []Pane, k backend.Entry) []Pane {
 	panes = t.appendOwnPanes(panes, k)
-	if x, isComputed := t.IndexOf(k).(*ComputedJoin); isComputed {
-		return append(panes, x.saved(t.rows[k].panes))
-	}
 	x, isJoin := t.IndexOf(k).(*JoinIndex)
 	switch {
 	case !isJoin:
@@ -92,11 +85,8 @@ func (t *Aggregate) appendOwnPanes(panes []Pane, k backend.Entry) []Pane {
 	if !r.hasPane {
 		return append(panes, t.rareEmitted(k, r)...)
 	}
-	pane := Pane{Meta: model.Meta{Timestamp: r.at, Window: model.GlobalWindow, Pane: earlyPane(r.panes - 1)}, Contents: t.spare}
-	if t.AppendOnlyJoin == nil { // its spare pane stays empty
-		pane.Contents = t.panes.At(int(k))
-	}
-	return append(panes, pane)
+	meta := model.Meta{Timestamp: r.at, Window: model.GlobalWindow, Pane: earlyPane(r.panes - 1)}
+	return append(panes, Pane{Meta: meta, Contents: t.panes.At(int(k))})
 }
 
 func (t *Aggregate) hasPanes(k backend.Entry) bool {
@@ -168,9 +158,7 @@ func (t *Aggregate) ReplacePanes(k backend.Entry, panes []Pane) {
 
 func (t *Aggregate) forgetPanes(k backend.Entry) {
 	t.rows[k].hasPane = false
-	if t.AppendOnlyJoin == nil {
-		t.panes.Release(int(k))
-	}
+	t.panes.Release(int(k))
 	t.forgetRarePanes(k)
 }
 

@@ -7,7 +7,6 @@
 //   - [Index] finds equal values in a list. [ValueIndex] and [Positions] adapt it to lists that are changed in different ways.
 //   - [Tree] recomputes a combine that cannot subtract, such as a maximum, from partial accumulators.
 //   - [JoinIndex] links each result of a join to its rows, so that a change retracts only its own results.
-//   - [ComputedJoin] replaces it for a join whose results can be computed again. It keeps nothing for a pair of rows.
 //
 // Keys, values and results are passed as pointers in interfaces, so that none of this code is compiled for each user type.
 // Package engine connects an Aggregate to a task, and encodes its state.

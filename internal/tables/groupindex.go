@@ -32,8 +32,8 @@ func latestOf(panes []Pane) model.Timestamp {
 	return latest
 }
 
-// A GroupIndex speeds up the changes of one group. It is a *[Tree], a *[JoinIndex], a *[ComputedJoin] or a *[ListIndex]. The
-// port is the input that a value belongs to.
+// A GroupIndex speeds up the changes of one group. It is a *[Tree], a *[JoinIndex] or a *[ListIndex]. The port is
+// the input that a value belongs to.
 type GroupIndex interface {
 	// Add records that a value was appended to the accumulator's list.
 	Add(g Group, port int)
@@ -54,8 +54,6 @@ type Indexer struct {
 	Trees *TreeCombiner
 	Join  *Joiner
 	Lists *ListType
-	// OmitsResults is set if the results of Join can be computed again. The groups must then be the keys of an Aggregate.
-	OmitsResults bool
 	// Bytes is the memory of all indexes, which counts toward the budget for state. It may be nil.
 	Bytes *int64
 }
@@ -94,31 +92,16 @@ func (x *Indexer) New(g Group, a Arrival, emitted []Pane) (index GroupIndex, rem
 		return &ListIndex{lists: x.Lists, values: NewValueIndex(g.Acc), account: memory}, emitted
 	}
 
-	if omitsResults(emitted) {
-		return x.Join.restoreComputed(g, emitted[0]).chargedTo(memory), nil
-	}
 	var join *JoinIndex
 	if a.Earlier == 0 { // the emitted results belong to the current rows
 		join = x.Join.adopt(g, emitted)
 	}
-	switch {
-	case join == nil && x.OmitsResults: // its first pane retracts all emitted ones
-		return x.Join.unjoinedComputed(g, a.Port, emitted).chargedTo(memory), emitted
-	case join == nil:
+	if join == nil {
 		join = x.Join.unjoinedIndex(g, emitted)
 		remaining = emitted
-	case x.OmitsResults:
-		if computed := join.withoutResults(g); computed != nil {
-			return computed.chargedTo(memory), nil
-		}
 	}
 	join.account = memory
 	return join, remaining
-}
-
-func (x *ComputedJoin) chargedTo(memory account) *ComputedJoin {
-	x.account = memory
-	return x
 }
 
 // An account is the share of one index in a total of bytes. The total is nil for an index that is used only briefly.

@@ -36,14 +36,6 @@ type oneKeyJoin struct {
 	updates [][]emittedPair
 }
 
-type joinForm string
-
-const (
-	storedForm     joinForm = "stored"
-	computedForm   joinForm = "computed"
-	appendOnlyForm joinForm = "append-only"
-)
-
 func listTypeOf[V any]() ListType {
 	c, _ := coder.ForType(reflect.TypeFor[V]())
 	return ListType{Coder: c, At: ElementAt[V]}
@@ -58,7 +50,7 @@ func pairOf(values [2]any) (p pair) {
 	return p
 }
 
-func newOneKeyJoin(t *testing.T, kind JoinKind, match func(pair) bool, form joinForm, partSize int) *oneKeyJoin {
+func newOneKeyJoin(t *testing.T, kind JoinKind, match func(pair) bool, partSize int) *oneKeyJoin {
 	x := &oneKeyJoin{t: t, keys: new(backend.Index[int]), accs: backend.NewSlab(&backend.AccumulatorOps[sides]{Init: func(s *sides) { *s = sides{} }}), results: map[emittedPair]int{}}
 	x.joiner = &Joiner{
 		JoinKind:   kind,
@@ -94,11 +86,7 @@ func newOneKeyJoin(t *testing.T, kind JoinKind, match func(pair) bool, form join
 		Timestamps: model.Latest,
 		PaneCount:  new(int64),
 		PartSize:   partSize,
-	}
-	if form == appendOnlyForm {
-		config.AppendOnlyJoin = x.joiner
-	} else {
-		config.Indexer = &Indexer{Join: x.joiner, OmitsResults: form == computedForm}
+		Indexer:    &Indexer{Join: x.joiner},
 	}
 	x.Aggregate = NewAggregate(config)
 	x.Keys = backend.OpenTable(nil, backend.Declaration{}, x.keys, x.Aggregate)
@@ -174,7 +162,7 @@ func (x *oneKeyJoin) change(side int, at model.Timestamp, rows ...int) {
 	k := x.openKey()
 	for _, row := range rows {
 		x.Admit(k, int64(min(1, max(-1, row))), at)
-		hasIndex := x.Indexer != nil && x.PrepareIndex(k, side, row < 0)
+		hasIndex := x.PrepareIndex(k, side, row < 0)
 		list := &x.accs.At(k)[side]
 		switch {
 		case row > 0:
@@ -204,15 +192,6 @@ func (x *oneKeyJoin) moveTo(restored *oneKeyJoin) {
 	to := restored.openKey()
 	*restored.accs.At(to) = *x.accs.At(from)
 	restored.Restore(to, x.State(from, nil))
-	if restored.Indexer != nil && restored.Indexer.OmitsResults {
-		restored.ExpectResults(to)
-	}
-
-	replayed := map[emittedPair]int{}
-	isOmitted := restored.ReplayOmittedResults(to, func(m *model.Meta, result any) { replayed[emittedPair{*result.(*pair), *m}]++ })
-	if isOmitted && x.AppendOnlyJoin == nil && !maps.Equal(replayed, x.results) {
-		x.t.Fatalf("a replay gives %v, want %v", replayed, x.results)
-	}
 }
 
 func (x *oneKeyJoin) wantResults(want []pair) {
@@ -241,9 +220,9 @@ var joinKinds = map[string]JoinKind{
 func isAscending(p pair) bool { return p[0] < p[1] }
 
 // randomChange returns the rows of an update, and applies it to list.
-func randomChange(random *rand.Rand, list *[]int, mayRetract bool) (rows []int) {
+func randomChange(random *rand.Rand, list *[]int) (rows []int) {
 	for range 1 + random.IntN(3) {
-		if mayRetract && random.IntN(6) < len(*list) {
+		if random.IntN(6) < len(*list) {
 			i := random.IntN(len(*list))
 			rows = append(rows, -(*list)[i])
 			*list = slices.Delete(*list, i, i+1)
@@ -256,37 +235,27 @@ func randomChange(random *rand.Rand, list *[]int, mayRetract bool) (rows []int) 
 	return rows
 }
 
-// Each case starts in one form and is restored several times. A stored join becomes a computed one on the way, as in an upgrade.
+// Each case is restored several times.
 func TestJoinsAgreeWithNestedLoops(t *testing.T) {
 	for name, kind := range joinKinds {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(300) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				match := []func(pair) bool{nil, isAscending}[seed%2]
-				form := []joinForm{storedForm, computedForm, computedForm}[seed%3]
-				if name == "inner" && seed%5 == 0 {
-					form = appendOnlyForm
-				}
 				partSize := []int{1, 3, 1000}[random.IntN(3)]
-				x := newOneKeyJoin(t, kind, match, form, partSize)
+				x := newOneKeyJoin(t, kind, match, partSize)
 
 				var rows sides
 				for range 40 {
 					side := random.IntN(2)
-					x.change(side, model.Timestamp(random.IntN(100)-50), randomChange(random, &rows[side], form != appendOnlyForm)...)
+					x.change(side, model.Timestamp(random.IntN(100)-50), randomChange(random, &rows[side])...)
 					x.wantResults(nestedLoops(kind, match, rows))
 					if random.IntN(5) > 0 {
 						continue
 					}
-					if form == storedForm && random.IntN(4) == 0 {
-						form = computedForm
-					}
-					restored := newOneKeyJoin(t, kind, match, form, partSize)
+					restored := newOneKeyJoin(t, kind, match, partSize)
 					x.moveTo(restored)
 					x = restored
-				}
-				if form == appendOnlyForm {
-					continue
 				}
 				for side, list := range rows {
 					for _, row := range list {
@@ -302,42 +271,28 @@ func TestJoinsAgreeWithNestedLoops(t *testing.T) {
 }
 
 func TestALargeChangeIsDividedBetweenPartners(t *testing.T) {
-	for _, form := range []joinForm{storedForm, computedForm} {
-		x := newOneKeyJoin(t, joinKinds["left"], isAscending, form, 4)
-		for row := range 5 {
-			x.change(0, 1, 1+row)
-		}
-		x.change(1, 2, 4)
-		x.change(1, 3, -4, 9)
-
-		var got []string
-		for _, update := range x.updates {
-			text := ""
-			for _, e := range update {
-				sign := map[bool]string{true: "-", false: "+"}[e.meta.Pane.Retraction]
-				text += fmt.Sprintf("%s%v at %d in %d, ", sign, e.pair, e.meta.Timestamp, e.meta.Pane.Index)
-			}
-			got = append(got, text)
-		}
-		want := []string{
-			"-[1 4] at 2 in 5, -[2 4] at 2 in 5, +[1 9] at 3 in 6, +[2 9] at 3 in 6, ",
-			"-[3 4] at 2 in 5, -[4 0] at 1 in 3, +[3 9] at 3 in 6, +[4 9] at 3 in 6, ",
-			"-[5 0] at 1 in 4, +[5 9] at 3 in 6, ",
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%s: got %q, want %q", form, got, want)
-		}
+	x := newOneKeyJoin(t, joinKinds["left"], isAscending, 4)
+	for row := range 5 {
+		x.change(0, 1, 1+row)
 	}
-}
+	x.change(1, 2, 4)
+	x.change(1, 3, -4, 9)
 
-func TestAComputedJoinStoresAFewBytesForEachRow(t *testing.T) {
-	const rows = 100
-	x := newOneKeyJoin(t, joinKinds["inner"], nil, computedForm, 1000)
-	for i := range 2 * rows {
-		x.change(i%2, model.Timestamp(i), 1+i)
+	var got []string
+	for _, update := range x.updates {
+		text := ""
+		for _, e := range update {
+			sign := map[bool]string{true: "-", false: "+"}[e.meta.Pane.Retraction]
+			text += fmt.Sprintf("%s%v at %d in %d, ", sign, e.pair, e.meta.Timestamp, e.meta.Pane.Index)
+		}
+		got = append(got, text)
 	}
-	panes := x.Panes(x.openKey())
-	if len(x.results) != rows*rows || len(panes) != 1 || len(panes[0].Contents.(RowPanes)) > 3*2*rows {
-		t.Errorf("%d results are stored as %v", len(x.results), panes)
+	want := []string{
+		"-[1 4] at 2 in 5, -[2 4] at 2 in 5, +[1 9] at 3 in 6, +[2 9] at 3 in 6, ",
+		"-[3 4] at 2 in 5, -[4 0] at 1 in 3, +[3 9] at 3 in 6, +[4 9] at 3 in 6, ",
+		"-[5 0] at 1 in 4, +[5 9] at 3 in 6, ",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -62,9 +62,6 @@ type Joiner struct {
 	// The scratch space of JoinIndex: the cells to retract and to emit, and those of the current part.
 	stale, fresh         []int32
 	stalePart, freshPart span
-	// The scratch space of ComputedJoin: the results of the current part, and the memory for one result.
-	staleRows, freshRows []resultRows
-	scratch              any
 }
 
 // A span is the range [from, to) of a list.
@@ -124,13 +121,3 @@ func (j *Joiner) tracksPairs() bool { return j.Pairs || j.Match != nil }
 
 // countsMatches reports whether left rows count their partners, instead of having a cell for each.
 func (j *Joiner) countsMatches() bool { return !j.Pairs && j.Match != nil }
-
-// mayBeAlone reports whether a row of the given side can have a result of its own.
-func (j *Joiner) mayBeAlone(side int) bool {
-	return j.EmitsAlone(side, true) || j.EmitsAlone(side, false)
-}
-
-// needsMatchCounts reports whether a ComputedJoin must know how many partners each row has.
-func (j *Joiner) needsMatchCounts() bool {
-	return j.Match != nil && (j.mayBeAlone(0) || j.mayBeAlone(1))
-}

@@ -215,15 +215,11 @@ func (x *JoinIndex) WithPanes(others []Pane) []Pane {
 // WithLatest adds an empty pane to the result of WithPanes if the latest one only had retractions. In the global window, the
 // next pane must not be older than that.
 func (x *JoinIndex) WithLatest(panes []Pane, paneCount int64) []Pane {
-	return x.withLatest(panes, x.Latest, paneCount)
-}
-
-func (j *Joiner) withLatest(panes []Pane, latest model.Timestamp, paneCount int64) []Pane {
-	if n := len(panes); n > 0 && panes[n-1].Meta.Timestamp >= latest {
+	if n := len(panes); n > 0 && panes[n-1].Meta.Timestamp >= x.Latest {
 		return panes
 	}
-	meta := model.Meta{Timestamp: latest, Window: model.GlobalWindow, Pane: model.Pane{Index: max(0, paneCount-1)}}
-	return append(panes, Pane{meta, reflect.New(j.ResultList).Interface()})
+	meta := model.Meta{Timestamp: x.Latest, Window: model.GlobalWindow, Pane: model.Pane{Index: max(0, paneCount-1)}}
+	return append(panes, Pane{meta, reflect.New(x.ResultList).Interface()})
 }
 
 // Join computes the changes of the results since the last pane, and reports whether there are any. It omits a result that is

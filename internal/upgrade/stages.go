@@ -35,7 +35,10 @@ func (u *planner) compareStages() {
 }
 
 func (s savedState) describeStage(c *Change) {
-	dropped := slices.Clone(s.fit.Undeclared)
+	// A state that is converted to another one is undeclared, but has a fit.
+	dropped := slices.DeleteFunc(slices.Clone(s.fit.Undeclared), func(cell string) bool {
+		return slices.ContainsFunc(s.fit.States, func(fit StateFit) bool { return fit.Cell == cell })
+	})
 	for _, state := range s.fit.States {
 		dropped = append(dropped, state.Dropped...)
 		c.Lost = append(c.Lost, state.Lost...)

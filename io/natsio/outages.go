@@ -31,7 +31,7 @@ func (s Server) address() string {
 	return strings.Join(all, ",")
 }
 
-// outageCodes are the answers of a cluster without a leader. Status 503 does not suffice, because a full stream and an
+// outageCodes are the answers of a cluster that cannot replicate at present. Status 503 does not suffice, because a full stream and an
 // account without JetStream have it too.
 var outageCodes = []jetstream.ErrorCode{
 	10004, // the cluster's results are incomplete
@@ -39,6 +39,8 @@ var outageCodes = []jetstream.ErrorCode{
 	10009, // the server is not the leader
 	10118, // the stream is offline
 	10119, // the consumer is offline
+	10158, // an earlier attempt with the same message ID still waits for a quorum
+	10167, // the stream's queue of incoming messages is full
 }
 
 // outageErrors are the client's errors for a request that got no answer.

@@ -151,7 +151,7 @@ func (p *publisher) Publish(ctx context.Context, messages []broker.OutgoingMessa
 		}
 		err = markOutage(p.js.Conn(), err)
 		refusal, refused := errors.AsType[*jetstream.APIError](err)
-		permanent := refused && refusal.Code != 503 || errors.Is(err, nats.ErrMaxPayload)
+		permanent := refused && refusal.Code != 503 && !outage.Is(err) || errors.Is(err, nats.ErrMaxPayload)
 		if err == nil || !clustered || permanent || time.Since(start) > failoverTimeout || !outage.MayRetry(ctx, err, start) {
 			return err
 		}

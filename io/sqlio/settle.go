@@ -100,7 +100,7 @@ func (x *keyIndex) settle(changes [][]byte) (_ [][]byte, err error) {
 		rows, retractsEarlierRow = remainingRows(rows[:0], events)
 		switch {
 		case len(rows) > 1:
-			err = fmt.Errorf("%d rows have the same key, although the query's plan has one row per key; add SET plan_version = 2, and report this", len(rows))
+			err = fmt.Errorf("%d rows have the same key, although the query's plan has one row per key; write a column c of the key as coalesce(c, c), and report this", len(rows))
 		case len(rows) == 1 && rows[0] != decodeRowEvent(events[len(events)-1]):
 			repeated = append(repeated, rows[0].change())
 		case len(rows) == 0 && !retractsEarlierRow:

@@ -4,7 +4,6 @@ import (
 	"database/sql"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 )
@@ -32,12 +31,6 @@ func TestAJobOfPlanVersion3Resumes(t *testing.T) {
 	for _, archive := range archives {
 		p := place{T: t, build: build{program: program}, dir: t.TempDir()}
 		p.must(unpack(archive, p.dir))
-
-		// Only version 2 needs state that the sample lacks.
-		diff := string(p.run(program, "-state-dir=state", "-plan-diff", "SET plan_version = 2;"+planScript))
-		if !strings.Contains(diff, "filled from") {
-			t.Errorf("%s has the state of version 2:\n%s", archive, diff)
-		}
 		p.runSQLApp("INSERT INTO sales VALUES (4, 3, 'a', 5)", "a:35")
 	}
 }

@@ -36,6 +36,9 @@ type streamSpec struct {
 
 func (s *streamSpec) scriptOfStream() *Script { return s.script }
 
+// IsScriptedByTest tells SQL that the pipeline is a new job; see resolved.IsTest.
+func (*streamSpec) IsScriptedByTest() {}
+
 // Lockstep reports whether the pipeline must fully process each read before the next. It returns false with
 // [BubbleClock], so that other sources keep running while the script waits. It implements engine.SourceSpec.
 func (s *streamSpec) Lockstep() bool { return !s.script.playback.usesWallClock }

@@ -120,7 +120,7 @@ type savedPart struct {
 	At     model.Timestamp
 }
 
-// savedPane is the stored form of a [tables.Pane]. If Meta is that of a retraction, What holds [tables.RowPanes].
+// savedPane is the stored form of a [tables.Pane].
 type savedPane struct {
 	Meta model.Meta
 	What []byte

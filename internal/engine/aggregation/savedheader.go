@@ -39,11 +39,7 @@ func (f *savedWindowCodec) appendHeader(dst []byte, w *savedWindow, panes []tabl
 	for i := range panes {
 		dst = fields.AppendMeta(dst, &panes[i].Meta)
 		at := len(dst)
-		if rows, omitsResults := panes[i].Contents.(tables.RowPanes); omitsResults {
-			dst = append(append(dst, 0), rows...)
-		} else {
-			dst, err = f.paneValueCodec.Append(append(dst, 0), f.panes.storedForm(panes[i].Contents))
-		}
+		dst, err = f.paneValueCodec.Append(append(dst, 0), f.panes.storedForm(panes[i].Contents))
 		if err != nil {
 			return dst, err
 		}

@@ -4,7 +4,6 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/internal/keywindows"
 	"github.com/millrace/millrace/internal/engine/internal/prefetch"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/tables"
 	"github.com/millrace/millrace/model"
@@ -68,19 +67,11 @@ func newTableOp(op *engine.Op, w *model.Windowing, acc aggregator, ports []portH
 		EmitPane:   acc.out.emitPane,
 		Timestamps: w.Strategy.Timestamps,
 		PaneCount:  &op.Counts.Panes,
+		Indexer:    t.acc.newIndexer(op, t.keys, t.paneCoder),
 		PartSize:   engine.MaxPartSize,
 	}
 	if t.paneCoder != nil {
 		config.EqualPanes = func(a, b any) bool { return t.acc.paneCodec.equal(t.paneCoder, a, b) }
-	}
-	repeatsResults := acc.join != nil && plan.HasRepeatableResults(op.Node)
-	if repeatsResults && !w.Retractions && acc.join.JoinKind == (JoinKind{Pairs: true}) {
-		config.AppendOnlyJoin = acc.join
-	} else {
-		config.Indexer = t.acc.newIndexer(op, t.keys, t.paneCoder)
-	}
-	if config.Indexer != nil {
-		config.Indexer.OmitsResults = repeatsResults
 	}
 	t.rows = tables.NewAggregate(config)
 
@@ -254,9 +245,6 @@ func (t *tableOp) evictExcess() {
 func (t *tableOp) replayKey(k backend.Entry) (outdated bool) {
 	meta := &model.Meta{Window: model.GlobalWindow}
 	(*tableOutput)(t).Enter(k, meta)
-	if t.acc.join != nil && t.replayOmittedResults(k) {
-		return false
-	}
 
 	state := t.rows.State(k, nil)
 	isPending := t.inherited[k] != nil && t.inherited[k].Count > 0
@@ -269,18 +257,6 @@ func (t *tableOp) replayKey(k backend.Entry) (outdated bool) {
 		t.acc.out.emitPane(meta, p.Contents)
 	}
 	return outdated
-}
-
-// replayOmittedResults reports false unless a join has saved the key without its results.
-func (t *tableOp) replayOmittedResults(k backend.Entry) bool {
-	return t.rows.ReplayOmittedResults(k, func(m *model.Meta, result any) {
-		if t.op.Failed() {
-			return
-		}
-		(*tableOutput)(t).Enter(k, m)
-		t.acc.join.Emit(m, result)
-		t.op.FlushReplayIfFull()
-	})
 }
 
 // tableOutput implements [tables.Output].

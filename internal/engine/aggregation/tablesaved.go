@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 
 	"github.com/millrace/millrace/internal/engine/internal/fields"
 	"github.com/millrace/millrace/internal/engine/internal/keywindows"
@@ -165,11 +164,7 @@ func (f *tableCodec) decode(src []byte, k backend.Entry, r accumulatorWithHeader
 	case count != 1:
 		return src, errNotATable
 	}
-	rest, err := f.decodeWindow(src[size:], k, r, decodePane, f.t.rows.Accs.Value(k))
-	if err == nil {
-		f.restoreOmittedResults(k)
-	}
-	return rest, err
+	return f.decodeWindow(src[size:], k, r, decodePane, f.t.rows.Accs.Value(k))
 }
 
 // decodeWindow replaces the state of a key. It decodes the accumulator into *acc.
@@ -187,10 +182,6 @@ func (f *tableCodec) decodeWindow(src []byte, k backend.Entry, r accumulatorWith
 
 	state := tables.KeyState{Values: w.Net, PaneCount: w.Panes, NonEarlyPanes: w.Settled, IsClosed: w.Closed, Emitted: f.emitted[:0]}
 	for _, p := range w.Said {
-		if p.Meta.Pane.Retraction {
-			state.Emitted = append(state.Emitted, tables.Pane{Meta: p.Meta, Contents: tables.RowPanes(slices.Clone(p.What))})
-			continue
-		}
 		contents, err := decodePane(p.What)
 		if err != nil {
 			return src, err
@@ -205,14 +196,6 @@ func (f *tableCodec) decodeWindow(src []byte, k backend.Entry, r accumulatorWith
 		return src, nil
 	}
 	return r.value(src, acc)
-}
-
-// restoreOmittedResults gives a join the results that it must be able to retract, now that an input has retractions.
-func (f *tableCodec) restoreOmittedResults(k backend.Entry) {
-	t := f.t
-	if x := t.rows.Indexer; x != nil && x.OmitsResults && t.inherited[k] == nil {
-		t.rows.ExpectResults(k)
-	}
 }
 
 // BoundsOf implements [keywindows.ChunkedStateOwner].
@@ -293,10 +276,4 @@ func (j *tableJournalReader) readWindow(src []byte, record byte) ([]byte, error)
 	rest, err := j.codec.decodeWindow(src, j.KeyEntry, j.decoders, j.decodePane, acc)
 	j.CountWindow(n, record, 1+len(src)-len(rest))
 	return rest, err
-}
-
-// Close implements [backend.JournalChunkReader].
-func (j *tableJournalReader) Close() (size int, err error) {
-	j.codec.restoreOmittedResults(j.KeyEntry)
-	return j.JournalReader.Close()
 }

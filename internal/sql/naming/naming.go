@@ -295,9 +295,31 @@ func (s *Scope) OverInTimeOrder(o *physical.Over, columns []*expr.Expr) (peers, 
 	return model.Name(name + " peers"), model.Name(name + " order"), model.Name(name)
 }
 
-// Join returns the options that name a join, whose signature is its keys, stored columns and conditions. A paged
-// join stores them in another form.
-func (s *Scope) Join(j *physical.Join, isPaged bool) []model.Option {
+// A JoinLabeling decides whether the signature of a join has a label, which plan version 5 adds. The label means nothing,
+// but Flink finds state only by its name.
+type JoinLabeling struct {
+	IsLabeled bool
+	// StoredNames has the names of the stored job's transforms, if they are known. A stored name takes precedence.
+	StoredNames []string
+}
+
+func (l JoinLabeling) apply(signature []string) []string {
+	preferred, other := signature, append(slices.Clip(signature), "paged")
+	if l.IsLabeled {
+		preferred, other = other, preferred
+	}
+	isStored := func(signature []string) bool {
+		part := " " + Digest(signature...)
+		return slices.ContainsFunc(l.StoredNames, func(name string) bool { return strings.Contains(name, part) })
+	}
+	if isStored(other) && !isStored(preferred) {
+		return other
+	}
+	return preferred
+}
+
+// Join returns the options that name a join, whose signature is its keys, stored columns and conditions.
+func (s *Scope) Join(j *physical.Join, labeling JoinLabeling) []model.Option {
 	sideSignature := func(side physical.JoinSide, exprs []*expr.Expr) string {
 		if mayJoin(side.Logical) {
 			return typedList(exprs)
@@ -328,10 +350,7 @@ func (s *Scope) Join(j *physical.Join, isPaged bool) []model.Option {
 		}
 	}
 	signature = append(signature, fmt.Sprint(j.Strict))
-	if isPaged {
-		signature = append(signature, "paged")
-	}
-	return s.stateInMode(j.Mode, kind, signature, j.Left.Node, j.Right.Node)
+	return s.stateInMode(j.Mode, kind, labeling.apply(signature), j.Left.Node, j.Right.Node)
 }
 
 // TimeFilter returns the options that name a time filter, whose stored rows have the given columns. On a stream, an edited

@@ -1,4 +1,4 @@
-// Package pagedjoin is the operator of a SQL join of tables, from plan version 5. It stores rows and no results.
+// Package pagedjoin is the operator of a SQL join without windows. It stores rows and no results.
 //
 // The rows of a join key are divided into small pages by their hashes. A change of a row reads and writes the head of its key
 // and the row's own page, and reads the pages of the other side one at a time. Its cost and memory therefore do not depend
@@ -13,6 +13,8 @@
 //	left 1, pane 2    pane 2            pane 3
 //
 // A row with a result of its own, in an outer, semi or anti join, has no emitted pairs. It records the pane of that result.
+//
+// State that has one value for each key is converted to pages when it is restored; see convert.go.
 //
 // Invariant: the operator refers to no entry of its table between two calls, so it can evict at any point.
 package pagedjoin

@@ -70,6 +70,22 @@ func (g *group) close() {
 	g.store.write(g.hash, key, g.encoded)
 }
 
+// takeEmittedPane returns the pane in which a result was emitted, given the one that follows from its rows. Each deviation
+// applies once, because equal results may have different panes.
+func (g *group) takeEmittedPane(result Result, derived joinpage.Pane) joinpage.Pane {
+	if len(g.Deviations) == 0 {
+		return derived
+	}
+	wanted := joinpage.Deviation{Left: string(result.Key), Right: string(result.Value), Derived: derived}
+	i, found := slices.BinarySearchFunc(g.Deviations, wanted, joinpage.CompareDeviations)
+	if !found {
+		return derived
+	}
+	emitted := g.Deviations[i].Emitted
+	g.Deviations = slices.Delete(g.Deviations, i, i+1)
+	return emitted
+}
+
 // appendRows appends the rows of a page.
 func (g *group) appendRows(dst []joinpage.Row, side, page int) []joinpage.Row {
 	key := joinpage.KeyOfPage(g.key, side, page)

@@ -18,6 +18,8 @@ type operator struct {
 	next  engine.Emit[Result]
 	group group
 
+	wholeKeys wholeKeyReader
+
 	watermark model.Timestamp
 	expiry    model.Timestamp // the watermark from which records are dropped
 	// During a rebuild, all output of a batch shares one atomic update, so that downstream results are computed once per batch.
@@ -39,10 +41,12 @@ type operator struct {
 
 func newOperator(op *engine.Op, s *Spec, next engine.Emit[Result]) *operator {
 	lifetime := engine.WindowLifetimeOf(op, engine.WindowingOf(op.Node))
-	return &operator{
+	j := &operator{
 		Spec: s, op: op, next: next, group: group{store: openStore(op)},
 		watermark: model.MinTimestamp, expiry: lifetime.Expiry(model.GlobalWindow),
 	}
+	j.group.store.table.Succeed(op.DeclareState(wholeKeysState, nil).Name, j.convert)
+	return j
 }
 
 // Receive implements [engine.Receiver].
@@ -190,5 +194,6 @@ func (j *operator) Hooks() engine.Hooks {
 		MayPauseInBatch: func(int) bool { return true },
 		ReplayKey:       j.replayEntry,
 		ReplayTable:     j.group.store.table,
+		ReplayFormer:    j.replayWholeKey,
 	}
 }

@@ -208,7 +208,7 @@ func (j *operator) emitListed() {
 		j.op.BeginUpdate(p.At)
 	}
 	for i := range p.stale {
-		j.emit(p.stale[i].result, p.stale[i].pane, true)
+		j.emit(p.stale[i].result, j.group.takeEmittedPane(p.stale[i].result, p.stale[i].pane), true)
 	}
 	for i := range p.fresh {
 		j.emit(p.fresh[i], p.Pane, false)

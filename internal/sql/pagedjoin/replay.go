@@ -17,6 +17,13 @@ func (j *operator) replayEntry(i backend.Entry) (isOutdated bool) {
 		s.replayed = backend.NewSlab[string](nil)
 	}
 	g.decode(key.JoinKey, s.keys.Hash(i), *s.values.At(i))
+	j.replayGroup()
+	return false
+}
+
+// replayGroup emits the results of the current group. It uses up the group's deviations, so the group must not be written.
+func (j *operator) replayGroup() {
+	g := &j.group
 	j.keys.FindOrInsert(g.hash, (*value.Row)(&g.key)) // for the origin of the output
 	j.enter()
 
@@ -25,7 +32,6 @@ func (j *operator) replayEntry(i backend.Entry) (isOutdated bool) {
 		j.replaySide(1)
 	}
 	j.keys.Clear()
-	return false
 }
 
 // replaySide emits the results of the rows without a partner. The left side also emits the pairs.
@@ -63,6 +69,6 @@ func (j *operator) replay(result Result, p joinpage.Pane) {
 	if j.op.Failed() {
 		return
 	}
-	j.emit(result, p, false)
+	j.emit(result, j.group.takeEmittedPane(result, p), false)
 	j.op.FlushReplayIfFull()
 }

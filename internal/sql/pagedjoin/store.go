@@ -17,17 +17,19 @@ type store struct {
 	table  *backend.Table
 	keys   backend.Index[joinpage.Key]
 	values *backend.Slab[string]
+	// hashJoinKey is the hash by which the records are shuffled.
+	hashJoinKey func(*value.Row) uint64
 	// replayed is set during a replay, which reads entries into it, and not into the table.
 	replayed *backend.Slab[string]
 }
 
 func openStore(op *engine.Op) *store {
 	s := &store{op: op, values: backend.NewSlab[string](nil)}
-	hashJoinKey := engine.ExchangeOf(op.Node).Hash.(func(*value.Row) uint64)
+	s.hashJoinKey = engine.ExchangeOf(op.Node).Hash.(func(*value.Row) uint64)
 	declaration := op.DeclareState(joinpage.State, backend.PlainCodec(reflect.TypeFor[string]()))
 	declaration.Hash = func(key any) uint64 {
 		k := key.(*joinpage.Key)
-		return s.hashOf(hashJoinKey((*value.Row)(&k.JoinKey)), k.Entry)
+		return s.hashOf(s.hashJoinKey((*value.Row)(&k.JoinKey)), k.Entry)
 	}
 	s.table = backend.OpenSpillable(op.Store(), declaration, &s.keys, s.values, untimed{}, backend.SizeOfPackedRow(reflect.TypeFor[string]()))
 	s.table.CompressEarly()

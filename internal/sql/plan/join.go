@@ -7,6 +7,7 @@ import (
 	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/naming"
 	"github.com/millrace/millrace/internal/sql/pagedjoin"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -21,7 +22,6 @@ type joinBuilder struct {
 	left, right *relation // right is nil for a temporal join
 	// absentLeft and absentRight have the stored columns of a side as NULL.
 	absentLeft, absentRight value.Row
-	isPaged                 bool // see package pagedjoin
 }
 
 func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
@@ -102,7 +102,7 @@ func (j *joinBuilder) options() []model.Option {
 	if j.Algorithm == physical.RegularJoin && !j.Kind.HasRightColumns() {
 		columns = showing(j.Left.Keys, j.Left.Stored)
 	}
-	opts := append(j.names.Join(j.Join, j.isPaged), columns)
+	opts := append(j.names.Join(j.Join, j.labeling()), columns)
 	switch {
 	case j.Algorithm == physical.TemporalJoin:
 		return append(opts, j.lateRows(j.Left.Keys, j.Left.Stored)...)
@@ -148,8 +148,6 @@ func (j *joinBuilder) fullPair(_, left, right value.Row, hasLeft, hasRight bool)
 func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model.PCollection[Pair] {
 	left := j.leftRows(j.Strategy)
 	right := j.rightRows(j.Strategy)
-	isRepeatable := !slices.ContainsFunc(j.Residual, mayFailOrChange)
-	j.isPaged = isRepeatable && j.Timing == physical.OnEachChange && j.Version.uses(PagedJoinVersion)
 	opts := j.options()
 	if match != nil {
 		opts = append(opts, transforms.On(match))
@@ -168,15 +166,24 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 		pairs = transforms.AntiJoin(left, right, opts...)
 	}
 
-	switch {
-	case j.isPaged:
+	if j.isPaged() {
 		n := checked(pairs).Collection().Producer
 		pagedjoin.Install(n, pagedjoin.Spec{Kind: j.Kind, Match: match, Absent: [2]value.Row{j.absentLeft, j.absentRight}})
 		j.Version.record(j.pipeline, n) // a view may have no statement that records it
-	case isRepeatable:
-		stages.Annotate(checked(pairs).Collection().Producer, stages.RepeatableResults{})
 	}
 	return pairs
+}
+
+// isPaged reports whether the join stores only its rows. It must be able to compute the retractions of its results.
+func (j *joinBuilder) isPaged() bool {
+	return j.Algorithm == physical.RegularJoin && j.Timing == physical.OnEachChange && !slices.ContainsFunc(j.Residual, mayFailOrChange)
+}
+
+func (j *joinBuilder) labeling() naming.JoinLabeling {
+	if !j.isPaged() {
+		return naming.JoinLabeling{}
+	}
+	return j.Version.joinLabeling()
 }
 
 // interval leaves the residual conditions to a filter above the join.

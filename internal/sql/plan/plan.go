@@ -137,7 +137,7 @@ func (q *Query) BuildStatement(p *model.Pipeline, s Statement, columns []*expr.E
 		Warnings: slices.Clone(q.catalog.Warnings),
 	}
 	planner.DecodesAll = q.catalog.decodesAllColumns
-	planner.UsesExpiry = func() bool { return q.catalog.Version.uses(ExpiryVersion) }
+	planner.UsesExpiry = q.catalog.Version.releasesWindows
 	root := planner.Plan(q.Node, columns)
 
 	b := newBuilder(q.catalog, p, s, s.scope)

@@ -36,7 +36,7 @@ func (c *Catalog) rewritten(q bind.Query) *logical.Node {
 		return rewriter.RewriteTransient(q.Node, results)
 	case reportsRows:
 		rewriter.Disabled = append(slices.Clip(rewriter.Disabled), rewrite.ImplyKeyFilters)
-	case inputs.tables != nil && (isOverTables || hasStaticInput()) && c.Version.AtLeast(TablesVersion):
+	case inputs.tables != nil && (isOverTables || hasStaticInput()) && c.Version.StoresTablesOnce():
 		return rewriter.RewriteWithoutStatistics(q.Node, results)
 	}
 	return rewriter.Rewrite(q.Node)

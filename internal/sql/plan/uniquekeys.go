@@ -11,8 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file proves that the primary key of a sink is unique. The graph of a stored job depends on the answer, so proving
-// more needs a new plan version.
+// This file proves that the primary key of a sink is unique. An upgrade adds or removes the stage that depends on the answer.
 
 // NotNullOp is the operation that returns its operand, or fails on NULL.
 const NotNullOp = "not null"
@@ -35,7 +34,7 @@ func (r *Result) IsUniqueAtCheckpoints(columns []int) bool {
 	if len(c.Functions)+len(c.Aggregates) > 0 || slices.ContainsFunc(inputs.tables, func(t *Table) bool { return t.kind == nil || t.kind.Updating }) {
 		return false
 	}
-	return r.determinesKey(columns) && c.Version.AtLeast(UniqueKeysVersion)
+	return r.determinesKey(columns)
 }
 
 // RowsForKey is like [Result.Rows], for a table whose primary key has the given columns, which may be nil. The sink checks

@@ -57,6 +57,8 @@ func (s *Session) ResolveSchemas(p *model.Pipeline, statements []syntax.Statemen
 		s.Version.Stored = job.Read
 		s.Version.HasBarriers = job.HasBarriers
 		r.chooseSchemas(job)
+	} else if resolved.IsTest(p) {
+		s.Version.Stored = func() (resolved.Record, error) { return resolved.Record{IsNew: true}, nil }
 	}
 	r.chooseStorages(job)
 }

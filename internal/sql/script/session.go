@@ -119,13 +119,13 @@ const planVersionSetting = "plan_version"
 
 // SetPlanVersion selects the version of all plans, whichever the job has stored.
 func (s *Session) SetPlanVersion(number int) error {
-	if number < plan.FirstVersion || number > plan.LatestVersion {
-		return fmt.Errorf("the plan version must be a number from %d to %d", plan.FirstVersion, plan.LatestVersion)
+	if number < plan.FirstVersion || number > plan.HighestVersion {
+		return fmt.Errorf("the plan version must be a number from %d to %d", plan.FirstVersion, plan.HighestVersion)
 	}
 	if s.Version.Number != 0 && s.Version.Number != number {
 		return fmt.Errorf("the plan version is already %d; set it only once, because it applies to the whole script", s.Version.Number)
 	}
-	s.Version.Number = number
+	s.Version.Set(number)
 	return nil
 }
 

@@ -43,7 +43,7 @@ func (w widenedForJoin) UnstoredJoinColumns() []string { return w.columns }
 // chooseStorages plans the script once, to learn how it uses its tables. The job is zero if it is unknown.
 func (r *resolver) chooseStorages(job resolved.StoredJob) {
 	s := r.session
-	if !slices.ContainsFunc(r.statements, s.declaresStorableTable) || !s.Version.AtLeast(plan.TablesVersion) {
+	if !slices.ContainsFunc(r.statements, s.declaresStorableTable) || !s.Version.StoresTablesOnce() {
 		return
 	}
 	trial, err := r.plan(s.schemas)

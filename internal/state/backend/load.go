@@ -61,6 +61,11 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 		}
 		d.PreloadSpilled()
 	}
+	if d.former != nil {
+		if err := d.former.convertAll(open, checkCanceled); err != nil {
+			return err
+		}
+	}
 	return d.spillErr
 }
 
@@ -76,8 +81,15 @@ func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 	return err
 }
 
+// A loader receives the stored entries of one state.
+type loader interface {
+	load(key, value []byte) error
+	// keyLayout reports whether stored keys start with a window, and whether other tasks' key groups are loaded too.
+	keyLayout() (windowed, everyGroup bool)
+}
+
 // load reads the declared state c from the iterator, and closes the iterator.
-func (d *Store) load(c storedState, entries Entries, checkCanceled func() error) (err error) {
+func (d *Store) load(c loader, entries Entries, checkCanceled func() error) (err error) {
 	defer func() {
 		if failed := entries.Close(); err == nil {
 			err = failed

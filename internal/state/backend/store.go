@@ -20,8 +20,9 @@ type Store struct {
 	currentEntryEpoch entryEpoch      // entryEpoch of the current interval, with entrySavedBit set
 	frozenEpoch       checkpointEpoch // interval being saved; 0 if none
 	states            []storedState
-	stateIDs          []uint32   // state ID of each element of states
-	schemas           [][]string // schema history of each state, oldest first
+	former            *FormerState // nil unless a state is converted
+	stateIDs          []uint32     // state ID of each element of states
+	schemas           [][]string   // schema history of each state, oldest first
 	storedSchemasOf   func(cell string) []string
 	dueTimesChanged   func(cell string) bool // set by SetDueTimesChanged
 	upgrades          []schema.Upgrade
@@ -64,9 +65,7 @@ type storedState interface {
 	// save writes entries of the checkpoint in progress and returns how many it wrote. The budget argument is the
 	// approximate limit. A result below the limit means that no entries are left.
 	save(budget int) int
-	load(key, value []byte) error
-	// keyLayout reports whether stored keys start with a window, and whether other tasks' key groups are loaded too.
-	keyLayout() (windowed, everyGroup bool)
+	loader
 	freeze()
 	// markAllEntriesDirty marks all entries dirty.
 	markAllEntriesDirty()

@@ -5,6 +5,7 @@
 package joinpage
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 
@@ -40,6 +41,19 @@ type Pane struct {
 type Head struct {
 	Latest Pane
 	Sides  [2]Side
+	// Deviations is sorted by [CompareDeviations]. Only a converted key can have any.
+	Deviations []Deviation
+}
+
+// A Deviation is a result that was emitted in another pane than the one that follows from the panes of its rows.
+type Deviation struct {
+	Left, Right      string
+	Derived, Emitted Pane
+}
+
+// CompareDeviations orders deviations by their results and derived panes.
+func CompareDeviations(a, b Deviation) int {
+	return cmp.Or(cmp.Compare(a.Left, b.Left), cmp.Compare(a.Right, b.Right), cmp.Compare(a.Derived.Number, b.Derived.Number))
 }
 
 // A Side describes the rows of one input.
@@ -81,6 +95,12 @@ func (h *Head) Append(dst []byte) []byte {
 		dst = appendInt(dst, side.Pages)
 		dst = appendString(dst, side.Inline)
 	}
+	for _, d := range h.Deviations {
+		dst = appendString(dst, d.Left)
+		dst = appendString(dst, d.Right)
+		dst = appendPane(dst, d.Derived)
+		dst = appendPane(dst, d.Emitted)
+	}
 	return dst
 }
 
@@ -91,7 +111,11 @@ func (h *Head) Decode(src string) error {
 	for i := range h.Sides {
 		h.Sides[i] = Side{Rows: r.int(), Bytes: r.int(), Pages: r.int(), Inline: r.string()}
 	}
-	if r.isCorrupt || r.src != "" || h.Sides[0].Pages == 0 || h.Sides[1].Pages == 0 {
+	h.Deviations = nil
+	for r.src != "" {
+		h.Deviations = append(h.Deviations, Deviation{Left: r.string(), Right: r.string(), Derived: r.pane(), Emitted: r.pane()})
+	}
+	if r.isCorrupt || h.Sides[0].Pages == 0 || h.Sides[1].Pages == 0 {
 		return ErrCorrupt
 	}
 	return nil

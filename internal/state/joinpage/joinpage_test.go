@@ -2,6 +2,7 @@ package joinpage
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -10,6 +11,8 @@ import (
 const (
 	pageSample = "\x01a\x00\x01\x02\x03\xe8\x03\x00\x00\x00\x00\x00\x00" + "\x01a\x01\x00\x00\x00"
 	headSample = "\x03\xe8\x03\x00\x00\x00\x00\x00\x00" + "\xac\x02\xb0\x6d\x1c\x00" + "\x02\x1e\x01\x14" + pageSample
+
+	deviationSample = "\x01a\x01b\x00" + "\x03\xe8\x03\x00\x00\x00\x00\x00\x00"
 )
 
 func TestStoredSamplesOpen(t *testing.T) {
@@ -24,11 +27,16 @@ func TestStoredSamplesOpen(t *testing.T) {
 
 	want := Head{Latest: latest, Sides: [2]Side{{Rows: 300, Bytes: 14000, Pages: 28}, {Rows: 2, Bytes: 30, Pages: 1, Inline: pageSample}}}
 	var head Head
-	if err := head.Decode(headSample); err != nil || head != want {
+	if err := head.Decode(headSample); err != nil || !reflect.DeepEqual(head, want) {
 		t.Errorf("got %+v, %v; want %+v", head, err, want)
 	}
 	if got := string(want.Append(nil)); got != headSample {
 		t.Errorf("the head is encoded as %q, want %q", got, headSample)
+	}
+
+	want.Deviations = []Deviation{{Left: "a", Right: "b", Emitted: latest}}
+	if err := head.Decode(headSample + deviationSample); err != nil || !reflect.DeepEqual(head, want) {
+		t.Errorf("got %+v, %v; want %+v", head, err, want)
 	}
 }
 

@@ -62,7 +62,7 @@ func TestOnlyTheUsedColumnsOfADeclaredTableAreRead(t *testing.T) {
 	if out, log, _ := run(explain); !strings.HasSuffix(out, "read t (k)\nexecutor: column batches\n") {
 		t.Errorf("without stored state: %s%s", out, log)
 	}
-	if out, log, _ := run("-state-dir", "state", explain); !strings.HasSuffix(out, "read t (k) and its other columns\nexecutor: stream engine, plan version 3\n") {
+	if out, log, _ := run("-state-dir", "state", explain); !strings.HasSuffix(out, "read t (k) and its other columns\nexecutor: stream engine, plan version 4\n") {
 		t.Errorf("with stored state: %s%s", out, log)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/testutil/sqljob"
 )
 
-// This file tests plan version 3, in which a database sink with a unique key has no key stage on the direct runner.
+// This file tests that a database sink with a unique key has no key stage on the direct runner.
 
 const keyStage = "write by key"
 
@@ -97,11 +97,8 @@ func TestWhichStatementsHaveAKeyStage(t *testing.T) {
 }
 
 const (
-	planTwo   = "SET plan_version = 2;"
-	planThree = "SET plan_version = 3;"
-
 	uniqueMembers   = "SELECT u.id, u.badge, t.name FROM users u JOIN teams t ON t.id = team"
-	unprovenMembers = "SELECT abs(u.id), u.badge, t.name FROM users u JOIN teams t ON t.id = team"
+	unprovenMembers = "SELECT coalesce(u.id, u.id), u.badge, t.name FROM users u JOIN teams t ON t.id = team"
 	sharedMembers   = "SELECT u.id, u.badge, t.name FROM users u JOIN teams t ON t.id IN (team, 0)"
 )
 
@@ -188,16 +185,15 @@ func TestEditsAddAndRemoveTheKeyStage(t *testing.T) {
 				}
 			}
 			script := r.script(uniqueMembers)
-			end(r.catchUp(planTwo+script, flags...))
-			step(script, 200)
-			step(planThree+script, 0)
+			end(r.catchUp(r.script(unprovenMembers), flags...))
+			step(script, 0)
 			step(r.script(unprovenMembers), 200)
 			step(script, 0)
 
 			r.tables = strings.Replace(r.tables, "KEY (id)", "KEY (badge)", 1)
 			step(r.script(uniqueMembers), 200)
 			step(script, 0)
-			step(planTwo+script, 200)
+			step("SET plan_version = 1;"+script, 0)
 		})
 	}
 }

@@ -98,6 +98,9 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	store.Schemas(func(id uint32, schemas []string) {
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
+	if former := store.Former(); former != nil { // the task deletes its entries in the next checkpoint
+		d.cells = slices.DeleteFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.Name == former.Name })
+	}
 	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, cfg.Of, spillConfig})
 	return t, spillConfig, nil
 }

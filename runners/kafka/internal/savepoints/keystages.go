@@ -99,7 +99,7 @@ func (p *importSource) storeRows(ctx context.Context, in *describe.Input, rows [
 			return err
 		}
 		if !isFed {
-			return errors.New("internal error: the rows do not reach it; run the job once on the direct runner with SET plan_version = 2")
+			return errors.New("internal error: the rows do not reach it; write a column c of the key as coalesce(c, c), and run the job once on the direct runner")
 		}
 	}
 	sender.Flush()

@@ -149,8 +149,8 @@ func TestAKnownJobKeepsItsJoinOfStreamsInEveryPlanVersion(t *testing.T) {
 
 func TestATestGetsThePlanVersionOfANewJob(t *testing.T) {
 	var p model.Pipeline
-	orders := streamtest.NewStream[Order](&p).End().Collection()
-	streamsql.Query[Line](&p, "shops", "SELECT shop FROM orders", streamsql.Input("orders", orders))
+	orders := streamtest.NewStream[Order](&p).Collection()
+	streamsql.Query[Line](&p, "shops", "SELECT shop FROM orders", streamsql.From("orders", orders))
 	if got := resolved.RecordOf(&p).PlanVersion; got != 4 || p.Err() != nil {
 		t.Errorf("got version %d and error %v, want 4", got, p.Err())
 	}

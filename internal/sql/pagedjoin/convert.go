@@ -31,8 +31,8 @@ func (j *operator) convert(e *backend.StoredEntry) error {
 		return err
 	}
 
-	g := &j.group
-	g.open(c.key, g.store.hashJoinKey((*value.Row)(&c.key)))
+	key := (*value.Row)(&c.key)
+	g := j.groups.open(key, j.groups.store.hashJoinKey(key))
 	g.Latest = c.latest
 	g.Deviations = c.deviations
 	for side, rows := range c.rows {
@@ -40,8 +40,7 @@ func (j *operator) convert(e *backend.StoredEntry) error {
 			g.insert(side, row)
 		}
 	}
-	g.close()
-	g.store.evictExcess()
+	j.groups.close()
 	return j.op.Store().Failure()
 }
 
@@ -53,8 +52,8 @@ func (j *operator) replayWholeKey(e *backend.StoredEntry) error {
 	}
 
 	// A single page for each side suffices, because the group is never written.
-	g := &j.group
-	g.decode(c.key, g.store.hashJoinKey((*value.Row)(&c.key)), "")
+	j.beginReplay(c.key, j.groups.store.hashJoinKey((*value.Row)(&c.key)), "")
+	g := j.group
 	g.Deviations = c.deviations
 	for side, rows := range c.rows {
 		g.Sides[side].Rows = len(rows)

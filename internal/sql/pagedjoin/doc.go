@@ -16,5 +16,5 @@
 //
 // State that has one value for each key is converted to pages when it is restored; see convert.go.
 //
-// Invariant: the operator refers to no entry of its table between two calls, so it can evict at any point.
+// Invariant: the operator refers to no entry of its table by its number, so it can evict at any point.
 package pagedjoin

@@ -15,15 +15,27 @@ import (
 // A row's page follows from its hash and the number of pages, so the head needs no directory.
 type group struct {
 	joinpage.Head
+	*scratch
 	store *store
 	key   string
 	hash  uint64
 
-	// Scratch space.
+	// pending has added rows of pendingSide that Head and the pages lack. They are stored together, because each write copies
+	// a page.
+	pending     []joinpage.Row
+	pendingSide int
+}
+
+// scratch is the memory that all groups of a task share.
+type scratch struct {
 	rows    []joinpage.Row
 	encoded []byte
 	hashed  string
+	placed  []placedRow
 }
+
+// A placedRow is the position of a pending row, and its page.
+type placedRow struct{ page, position int }
 
 // pageBytes is the mean size above which a side gains a page. Copying a page costs a fraction of reading it from the spill
 // store. The size is not part of the stored format.
@@ -55,6 +67,7 @@ func (g *group) decode(key string, hash uint64, head string) {
 
 // close writes the head, or removes a key without rows. Pages merge only here, so that replacing a row moves no others.
 func (g *group) close() {
+	g.storePending()
 	for side := range g.Sides {
 		for isSparse(&g.Sides[side]) && !g.store.hasFailed() {
 			g.merge(side)
@@ -88,14 +101,20 @@ func (g *group) takeEmittedPane(result Result, derived joinpage.Pane) joinpage.P
 
 // appendRows appends the rows of a page.
 func (g *group) appendRows(dst []joinpage.Row, side, page int) []joinpage.Row {
-	key := joinpage.KeyOfPage(g.key, side, page)
-	encoded := g.Sides[side].Inline
-	if g.Sides[side].Pages > 1 {
-		encoded = g.store.read(g.hash, key)
+	return g.decodePage(dst, side, page, g.readPage(side, page))
+}
+
+func (g *group) readPage(side, page int) string {
+	if g.Sides[side].Pages == 1 {
+		return g.Sides[side].Inline
 	}
+	return g.store.read(g.hash, joinpage.KeyOfPage(g.key, side, page))
+}
+
+func (g *group) decodePage(dst []joinpage.Row, side, page int, encoded string) []joinpage.Row {
 	dst, err := joinpage.AppendRows(dst, encoded)
 	if err != nil {
-		g.store.fail(key, err)
+		g.store.fail(joinpage.KeyOfPage(g.key, side, page), err)
 	}
 	return dst
 }
@@ -103,6 +122,11 @@ func (g *group) appendRows(dst []joinpage.Row, side, page int) []joinpage.Row {
 // setRows replaces the rows of a page.
 func (g *group) setRows(side, page int, rows []joinpage.Row) {
 	g.encoded = joinpage.AppendPage(g.encoded[:0], rows...)
+	g.writePage(side, page)
+}
+
+// writePage replaces a page by g.encoded.
+func (g *group) writePage(side, page int) {
 	if g.Sides[side].Pages == 1 {
 		g.Sides[side].Inline = string(g.encoded)
 		return
@@ -140,29 +164,9 @@ func (g *group) find(side int, value string, copy int) (page, position int) {
 	return page, -1
 }
 
-// insert adds a row, and numbers it among its copies.
-func (g *group) insert(side int, row joinpage.Row) {
-	page, first := g.find(side, row.Value, 0)
-	if first >= 0 {
-		g.rows[first].FurtherCopies++
-		row.Copy = g.rows[first].FurtherCopies
-		g.setRows(side, page, g.rows)
-		page, _ = g.find(side, row.Value, row.Copy)
-	}
-	g.rows = append(g.rows, row)
-	g.setRows(side, page, g.rows)
-
-	s := &g.Sides[side]
-	s.Rows++
-	s.Bytes += row.Size()
-	if isFull(s) {
-		g.split(side)
-	}
-	g.store.evictExcess()
-}
-
 // remove removes the last copy of a value, and reports whether there was one.
 func (g *group) remove(side int, value string) (row joinpage.Row, found bool) {
+	g.storePending()
 	page, position := g.find(side, value, 0)
 	if position < 0 {
 		return row, false

@@ -14,9 +14,10 @@ type record = engine.Record[value.Row, value.Row]
 // pane for each key.
 type operator struct {
 	*Spec
-	op    *engine.Op
-	next  engine.Emit[Result]
-	group group
+	op     *engine.Op
+	next   engine.Emit[Result]
+	groups openGroups
+	group  *group // the current one
 
 	wholeKeys wholeKeyReader
 
@@ -42,10 +43,10 @@ type operator struct {
 func newOperator(op *engine.Op, s *Spec, next engine.Emit[Result]) *operator {
 	lifetime := engine.WindowLifetimeOf(op, engine.WindowingOf(op.Node))
 	j := &operator{
-		Spec: s, op: op, next: next, group: group{store: openStore(op)},
+		Spec: s, op: op, next: next, groups: openGroups{store: openStore(op)},
 		watermark: model.MinTimestamp, expiry: lifetime.Expiry(model.GlobalWindow),
 	}
-	j.group.store.table.Succeed(op.DeclareState(wholeKeysState, nil).Name, j.convert)
+	j.groups.store.table.Succeed(op.DeclareState(wholeKeysState, nil).Name, j.convert)
 	return j
 }
 
@@ -55,6 +56,14 @@ func (j *operator) Receive(port int, batch any) {
 	j.shareUpdate(j.op.IsRebuilt())
 	j.receive(batch.(*engine.Records[record]))
 	j.shareUpdate(false)
+	j.closeGroups()
+}
+
+// closeGroups must be called before the task can take a checkpoint. That is not possible in the middle of an update.
+func (j *operator) closeGroups() {
+	if j.keyCount == 0 && !j.op.Failed() {
+		j.groups.close()
+	}
 }
 
 func (j *operator) shareUpdate(shares bool) {
@@ -121,7 +130,11 @@ func (j *operator) emitUpdate() {
 	// No output can be sent during an atomic update.
 	shares := j.sharesUpdate
 	j.shareUpdate(false)
-	j.op.EmitParts(j.emitPart)
+	j.op.EmitParts(func() (isLast bool) {
+		isLast = j.emitPart()
+		j.closeGroups() // the last part may follow the end of Receive
+		return isLast
+	})
 	j.shareUpdate(shares)
 }
 
@@ -189,11 +202,11 @@ func (j *operator) Hold() model.Timestamp { return model.MaxTimestamp }
 func (j *operator) Hooks() engine.Hooks {
 	return engine.Hooks{
 		Restore:         func(watermark, _ model.Timestamp) { j.watermark = watermark },
-		EvictExcess:     j.group.store.evictExcess,
+		EvictExcess:     j.groups.store.evictExcess,
 		OutputKey:       func() (backend.Keys, backend.Entry) { return &j.keys, backend.Entry(j.emitted) },
 		MayPauseInBatch: func(int) bool { return true },
 		ReplayKey:       j.replayEntry,
-		ReplayTable:     j.group.store.table,
+		ReplayTable:     j.groups.store.table,
 		ReplayFormer:    j.replayWholeKey,
 	}
 }

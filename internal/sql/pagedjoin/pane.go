@@ -70,9 +70,9 @@ func (j *operator) openPane() bool {
 		return false
 	}
 
-	g, p := &j.group, &j.pane
 	k := backend.Entry(j.emitted)
-	g.open(string(*j.keys.At(k)), j.keys.Hash(k))
+	j.group = j.groups.open(j.keys.At(k), j.keys.Hash(k))
+	g, p := j.group, &j.pane
 	p.Pane = joinpage.Pane{Number: g.Latest.Number + 1, At: c.at}
 	if g.Latest.Number > 0 { // a changelog must not move backward in time
 		p.At = max(p.At, g.Latest.At)
@@ -82,7 +82,7 @@ func (j *operator) openPane() bool {
 	p.hasOutput = false
 	p.hasResults = false
 
-	p.hadRows = g.Sides[j.side].Rows > 0
+	p.hadRows = g.hasRows(j.side)
 	for _, value := range c.removed {
 		if row, found := g.remove(j.side, string(value)); found {
 			p.removed = append(p.removed, row)
@@ -93,7 +93,7 @@ func (j *operator) openPane() bool {
 	for _, value := range c.added {
 		p.added = append(p.added, joinpage.Row{Value: string(value)})
 	}
-	p.hasRows = g.Sides[j.side].Rows+len(p.added) > 0
+	p.hasRows = g.hasRows(j.side) || len(p.added) > 0
 
 	// Without pairs or a condition, a partner depends only on whether this side has any row.
 	other := 1 - j.side
@@ -109,7 +109,7 @@ func (j *operator) comparesRows() bool { return j.emitsPairs() || j.Match != nil
 
 // visitPartners lists the changes for the next rows of the other side, until the part is full.
 func (j *operator) visitPartners() (isDone bool) {
-	g, p := &j.group, &j.pane
+	g, p := j.group, &j.pane
 	other := 1 - j.side
 	for ; p.page < g.Sides[other].Pages && !g.store.hasFailed(); p.page++ {
 		p.partners = g.appendRows(p.partners[:0], other, p.page)
@@ -187,7 +187,7 @@ func (j *operator) listPairs(partner *joinpage.Row) (gained int) {
 
 // listAloneChanges lists the results that the changed rows have without a partner.
 func (j *operator) listAloneChanges() {
-	g, p := &j.group, &j.pane
+	g, p := j.group, &j.pane
 	hasOtherSide := g.Sides[1-j.side].Rows > 0
 	for i := range p.removed {
 		if row := &p.removed[i]; j.isAlone(j.side, row, hasOtherSide) {
@@ -225,9 +225,9 @@ func (j *operator) emitListed() {
 	p.fresh = p.fresh[:0]
 }
 
-// closePane stores the added rows and the head.
+// closePane adds the new rows to the group.
 func (j *operator) closePane() {
-	g, p := &j.group, &j.pane
+	g, p := j.group, &j.pane
 	for _, row := range p.added {
 		if p.hasOutput {
 			row.Pane = p.Pane
@@ -242,8 +242,6 @@ func (j *operator) closePane() {
 	if p.hasResults {
 		j.op.Counts.Panes++
 	}
-	g.close()
-	g.store.evictExcess()
 
 	p.isOpen = false
 	p.added = emptied(p.added)

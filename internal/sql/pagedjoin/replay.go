@@ -8,7 +8,7 @@ import (
 
 // replayEntry emits the current results of a key, if the entry is its head. They are computed, so none is outdated.
 func (j *operator) replayEntry(i backend.Entry) (isOutdated bool) {
-	g, s := &j.group, j.group.store
+	s := j.groups.store
 	key := *s.keys.At(i)
 	if key.Entry != 0 {
 		return false
@@ -16,14 +16,22 @@ func (j *operator) replayEntry(i backend.Entry) (isOutdated bool) {
 	if s.replayed == nil {
 		s.replayed = backend.NewSlab[string](nil)
 	}
-	g.decode(key.JoinKey, s.keys.Hash(i), *s.values.At(i))
+	j.beginReplay(key.JoinKey, s.keys.Hash(i), *s.values.At(i))
 	j.replayGroup()
 	return false
 }
 
-// replayGroup emits the results of the current group. It uses up the group's deviations, so the group must not be written.
+// beginReplay makes a key the current group, which is never written.
+func (j *operator) beginReplay(key string, hash uint64, head string) {
+	if j.group == nil {
+		j.group = j.groups.newGroup()
+	}
+	j.group.decode(key, hash, head)
+}
+
+// replayGroup emits the results of the current group.
 func (j *operator) replayGroup() {
-	g := &j.group
+	g := j.group
 	j.keys.FindOrInsert(g.hash, (*value.Row)(&g.key)) // for the origin of the output
 	j.enter()
 
@@ -36,7 +44,7 @@ func (j *operator) replayGroup() {
 
 // replaySide emits the results of the rows without a partner. The left side also emits the pairs.
 func (j *operator) replaySide(side int) {
-	g := &j.group
+	g := j.group
 	hasOtherSide := g.Sides[1-side].Rows > 0
 	for page := 0; page < g.Sides[side].Pages && !j.op.Failed(); page++ {
 		g.rows = g.appendRows(g.rows[:0], side, page)
@@ -52,7 +60,7 @@ func (j *operator) replaySide(side int) {
 }
 
 func (j *operator) replayPairs(left []joinpage.Row) {
-	g, p := &j.group, &j.pane
+	g, p := j.group, &j.pane
 	for page := 0; page < g.Sides[1].Pages && !j.op.Failed(); page++ {
 		p.partners = g.appendRows(p.partners[:0], 1, page)
 		for l := range left {

@@ -146,6 +146,32 @@ func AppendRows(dst []Row, page string) ([]Row, error) {
 	return dst, nil
 }
 
+// HasValue reports whether a row of a page has the given value. It is several times faster than decoding the rows.
+func HasValue(page []byte, value string) bool {
+	for at := 0; at < len(page); {
+		size, n := binary.Uvarint(page[at:])
+		if n <= 0 || size > uint64(len(page)-at-n) {
+			return false // decoding reports it
+		}
+		at += n + int(size)
+		if string(page[at-int(size):at]) == value {
+			return true
+		}
+
+		// Four varints follow, and the time of the pane unless the last one is 0.
+		first := at
+		for varints := 0; varints < 4 && at < len(page); at++ {
+			if page[at] < 0x80 {
+				varints++
+			}
+		}
+		if at > first && page[at-1] != 0 {
+			at += 8
+		}
+	}
+	return false
+}
+
 func appendInt(dst []byte, n int) []byte { return binary.AppendUvarint(dst, uint64(n)) }
 
 func appendString(dst []byte, s string) []byte { return append(appendInt(dst, len(s)), s...) }

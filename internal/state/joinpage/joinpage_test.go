@@ -50,12 +50,19 @@ func TestATruncatedHeadIsCorrupt(t *testing.T) {
 
 func FuzzDecodedRowsAreEncodedAgain(f *testing.F) {
 	f.Add(pageSample)
+	f.Add(string(AppendPage(nil, Row{Value: "a"}, Row{Matches: 300, Pane: Pane{Number: 128, At: -1}}, Row{Value: "b"})))
 	f.Fuzz(func(t *testing.T, page string) {
 		rows, err := AppendRows(nil, page)
 		if err != nil {
 			return
 		}
-		again, err := AppendRows(nil, string(AppendPage(nil, rows...)))
+		encoded := AppendPage(nil, rows...)
+		for _, row := range rows {
+			if !HasValue(encoded, row.Value) {
+				t.Errorf("%q is not found in %q", row.Value, encoded)
+			}
+		}
+		again, err := AppendRows(nil, string(encoded))
 		if err != nil || !slices.Equal(again, rows) {
 			t.Errorf("got %+v, %v; want %+v", again, err, rows)
 		}

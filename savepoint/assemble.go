@@ -147,13 +147,13 @@ func (t Target) swapState(store *checkpoint.Store, m *checkpoint.Manifest, fill 
 type putFunc = func(key, value []byte)
 
 // addState adds a state with a new ID to the store and to m. The write function produces its entries.
-func addState(store *checkpoint.Store, m *checkpoint.Manifest, c checkpoint.Cell, format int, write func(id uint32, put putFunc) error) (err error) {
+func addState(store *checkpoint.Store, m *checkpoint.Manifest, c checkpoint.Cell, write func(id uint32, put putFunc) error) (err error) {
 	c.ID = 1
 	for _, other := range m.Cells {
 		c.ID = max(c.ID, other.ID+1)
 	}
 	m.Cells = append(m.Cells, c)
-	applying := store.Apply(stateChanges{c.ID, format, func(put putFunc) { err = write(c.ID, put) }})
+	applying := store.Apply(stateChanges{c.ID, func(put putFunc) { err = write(c.ID, put) }})
 	return errors.Join(err, applying)
 }
 
@@ -178,7 +178,7 @@ func (r replacement) replaceState(ctx context.Context, store *checkpoint.Store, 
 				c.Schemas = cellOf(r.From.c, g.saved).Schemas
 			}
 		}
-		if err := addState(store, m, c, built.Manifest.Format, write); err != nil {
+		if err := addState(store, m, c, write); err != nil {
 			return err
 		}
 	}
@@ -211,11 +211,9 @@ func stateKeyPrefix(id uint32) []byte { return binary.BigEndian.AppendUint32(nil
 // replacement entries, if any.
 type stateChanges struct {
 	stateID uint32
-	format  int
 	write   func(putFunc)
 }
 
-func (c stateChanges) Format() int                 { return c.format }
 func (stateChanges) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
 func (c stateChanges) Drops() iter.Seq2[[]byte, []byte] {

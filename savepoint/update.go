@@ -75,7 +75,7 @@ func (t Target) rewriteAccumulators(ctx context.Context, states []*inspect.State
 	m := t.newManifest()
 	return t.createSavepoint(m, filepath.Join(work, "assembled"), func(store *checkpoint.Store) error {
 		for i, s := range states {
-			if err := addState(store, m, cellOf(t.From.c, s), m.Format, func(id uint32, put putFunc) error {
+			if err := addState(store, m, cellOf(t.From.c, s), func(id uint32, put putFunc) error {
 				return s.Scan(0, backend.DefaultKeyGroups, nil, false, func(e *backend.StoredEntry) error {
 					if err := cmp.Or(context.Cause(ctx), updateEntry(s, i, e, update)); err != nil {
 						return err

@@ -33,7 +33,6 @@ var Table = []Layer{
 	{Packages: []string{"internal/sinkcontract/mirror"}, Only: []string{"model", "internal/util/ctxlog"}}, // shared by connectors and runners
 	{Packages: []string{"internal/sinkcontract/rejection"}, Only: []string{"model"}},                      // shared by connectors and runners
 	{Packages: []string{"internal/testutil/rowstore"}, Only: []string{"internal/sinkcontract/rejection"}},
-	{Packages: []string{"internal/sinkcontract/onerelease"}, Only: []string{}},
 	{Packages: []string{"internal/sinkcontract/netchanges"}, Only: []string{"internal/util/tempfile"}},
 	{Packages: []string{"internal/sourcecontract/rowcheck"}, Only: []string{"model"}},
 	{Packages: []string{"internal/rehearsal/protocol"}, Only: []string{"model"}},

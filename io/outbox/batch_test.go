@@ -76,6 +76,8 @@ func TestStoredFormatsOpen(t *testing.T) {
 	for data, want := range map[string]string{
 		`{"v":1,"token":"T","schema":"millrace schema 1\nroot string\n","elements":["AWE=","AWI="]}`:            "0:[a] 1:[b]",
 		`{"v":2,"token":"T","schema":"millrace schema 1\nroot string\n","elements":["AWE=","AWI="],"ends":[2]}`: "0:[a b]",
+
+		`{"v":3,"token":"T","schema":"millrace schema 1\nroot string\n","elements":null,"ends":[2],"count":2}` + "\x00\x02\x01a\x02\x01b": "0:[a b]",
 	} {
 		if got := batchesOf(t, wordBatches{}, []sink.Committable{{Data: []byte(data)}}); got != want {
 			t.Errorf("%s: got %s, want %s", data, got, want)

@@ -30,7 +30,6 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/io/internal/dbcatalog"
 	"github.com/millrace/millrace/io/internal/dberror"
@@ -247,9 +246,6 @@ func (d *database) wrap(err error) error {
 func (d *database) open(ctx context.Context, shard sink.Shard) error {
 	if err := d.Validate(); err != nil {
 		return err
-	}
-	if d.hasUniqueKeys && !onerelease.IsDeclared(ctx) {
-		return d.wrap(misuseError{errors.New("the query was planned for the direct runner; add SET plan_version = 2")})
 	}
 	if err := d.whileServerAnswers(ctx, d.ensureTokenTable); err != nil {
 		return d.wrap(err)

@@ -18,7 +18,7 @@ func (s *typedSink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[
 	if err := s.database.open(ctx, shard); err != nil {
 		return nil, err
 	}
-	return commitbuffer.Typed[T](newWriter(ctx, s.database, shard)), nil
+	return commitbuffer.Typed[T](newWriter(s.database, shard)), nil
 }
 
 func (s *typedSink[T]) untyped() *database { return s.database }

@@ -3,7 +3,6 @@ package sqlio
 import (
 	"context"
 
-	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -24,9 +23,8 @@ type writer struct {
 	compactAt int
 }
 
-func newWriter(ctx context.Context, d *database, shard sink.Shard) commitbuffer.UntypedWriter {
+func newWriter(d *database, shard sink.Shard) commitbuffer.UntypedWriter {
 	w := &writer{Writer: d.codec.Writer(), sink: d}
-	w.AllowsBinary = onerelease.IsDeclared(ctx)
 	if u := d.upserter; u != nil && u.row.columns == nil {
 		w.fields, _ = u.keyReader() // the commit reports an invalid row type
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/inspect"
 	"github.com/millrace/millrace/internal/runner/outagewait"
-	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/util/outage"
@@ -109,7 +108,6 @@ func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	ctx = outage.WithRegistry(ctx, &j.outages)
 	j.dataWarnings = datawarning.Of(p)
 	ctx = datawarning.WithRegistry(ctx, j.dataWarnings)
-	ctx = onerelease.Declare(ctx)
 	report := runners.Report{State: runners.Failed}
 	err := errGoexit
 	defer func() { j.setResult(report, err) }()

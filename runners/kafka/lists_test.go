@@ -30,12 +30,10 @@ func longLists(p *model.Pipeline, f *feed) model.PCollection[string] {
 	return lines(transforms.CombinePerKey(applyWindowFn(pairs, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("sums")))
 }
 
-// hasListsInParts checks that the checkpoint has format 6 and contains lists stored in several parts. The values of
+// hasListsInParts checks that the checkpoint contains lists stored in several parts. The values of
 // such entries start with the byte 255.
 func (w *kafkaTestEnv) hasListsInParts(dir string) {
 	w.t.Helper()
-	found, err := checkpoint.Inspect(vfs.Default, dir, backend.DefaultKeyGroups)
-	w.must(err)
 	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: backend.DefaultKeyGroups, Logger: slog.New(slog.DiscardHandler)})
 	w.must(err)
 	parted := 0
@@ -46,8 +44,8 @@ func (w *kafkaTestEnv) hasListsInParts(dir string) {
 		}
 	}
 	w.must(errors.Join(failed(), store.Close()))
-	if found.Manifest.Format != 6 || parted == 0 {
-		w.t.Fatalf("the checkpoint has format %d, and %d lists in parts", found.Manifest.Format, parted)
+	if parted == 0 {
+		w.t.Fatal("the checkpoint has no list in parts")
 	}
 }
 

@@ -1,25 +1,15 @@
 package kafka_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/transforms"
 )
-
-// needsLevel1 marks the pipeline of the next workers as SQL, which does not change its fingerprint.
-func (w *kafkaTestEnv) needsLevel1() {
-	build := w.build
-	w.build = func(p *model.Pipeline) {
-		build(p)
-		plan.Annotate(p.Nodes()[0], &plan.Operator{Title: "numbers"})
-	}
-}
 
 func (w *kafkaTestEnv) lastVersion() (record string) {
 	w.each("app-plans", func(r *kgo.Record) { record = string(r.Value) })
@@ -30,41 +20,51 @@ func (w *kafkaTestEnv) recordVersion(record string) {
 	w.must(w.client().ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-plans", Value: []byte(record)}).FirstErr())
 }
 
+// An earlierBalancer has the consumer group protocol of an earlier release.
+type earlierBalancer struct {
+	kgo.GroupBalancer
+	protocol string
+}
+
+func (b earlierBalancer) ProtocolName() string { return b.protocol }
+
 func TestAWorkerWaitsForThoseOfALowerLevel(t *testing.T) {
-	for name, raisesLevel := range map[string]bool{"directly": true, "after a release that records no level": false} {
-		t.Run(name, func(t *testing.T) {
-			w := newKafkaTestEnv(t)
-			old := w.start(nil)
-			w.reads(500)
-			record := w.lastVersion()
-			w.recordVersion(regexp.MustCompile(`,"program":"[^"]*"`).ReplaceAllString(record, "")) // as release eaefd6e8 does
-			if !raisesLevel {
-				w.recordVersion(record)
-			}
-			before := w.lastVersion()
+	w := newKafkaTestEnv(t)
+	creator := w.start(nil)
+	w.reads(500)
+	creator.stop()
 
-			w.needsLevel1()
-			startWaiting := func() *member {
-				m := w.start(withShortSessionTimeout)
-				w.until("the worker waits", func() bool { return strings.HasPrefix(m.about().Waits, "workers with another pipeline") })
-				return m
-			}
-			canary := startWaiting()
-			w.reads(1000)
-			canary.stop()
-			if got := w.lastVersion(); got != before {
-				t.Errorf("the waiting worker has recorded %s", got)
-			}
+	// An idle member with the same pipeline stands for a worker of level 2.
+	before := strings.Replace(w.lastVersion(), `"level":3`, `"level":2`, 1)
+	w.recordVersion(before)
+	version, err := versions.Decode([]byte(before))
+	w.must(err)
+	balancer := earlierBalancer{kgo.RangeBalancer(), "millrace-" + versions.CompatibilityKey([]*versions.Version{version})}
+	old := w.client(kgo.ConsumerGroup("app"), kgo.ConsumeTopics("app-blocks"), kgo.Balancers(balancer), kgo.DisableAutoCommit())
+	w.until("the old worker has joined", func() bool {
+		_, generation := old.GroupMetadata()
+		return generation > 0
+	})
 
-			first, second := startWaiting(), startWaiting()
-			old.stop()
-			first.has(groups / 2)
-			second.has(groups / 2)
-			w.finish(first, second)
-			if got := w.lastVersion(); strings.Contains(got, `"level":1`) != raisesLevel {
-				t.Errorf("the last version is %s", got)
-			}
+	startWaiting := func() *member {
+		m := w.start(withShortSessionTimeout)
+		w.until("the worker waits", func() bool {
+			return strings.Contains(m.about().Waits, "cannot read the state that this release writes")
 		})
+		return m
+	}
+	startWaiting().stop()
+	if got := w.lastVersion(); got != before {
+		t.Errorf("the waiting worker has recorded %s", got)
+	}
+
+	first, second := startWaiting(), startWaiting()
+	old.LeaveGroup()
+	first.has(groups / 2)
+	second.has(groups / 2)
+	w.finish(first, second)
+	if got := w.lastVersion(); !strings.Contains(got, `"level":3`) {
+		t.Errorf("the last version is %s", got)
 	}
 }
 
@@ -77,7 +77,6 @@ func TestStoredTopicsOfFormat3(t *testing.T) {
 		w.deploy(name, to, func(c pairs) pairs {
 			return transforms.Map(c, func(kv pair) pair { return model.KVOf(kv.Key+addedToKey, kv.Value+addedToValue) })
 		})
-		w.needsLevel1()
 	}
 	if *store {
 		deploy("stored", 0, 0)
@@ -93,7 +92,7 @@ func TestStoredTopicsOfFormat3(t *testing.T) {
 	if log := w.updatesRows(40, to, nil); !strings.Contains(log, "now give other values") {
 		t.Errorf("the stored digests of the keys were not compared:\n%s", log)
 	}
-	if got := w.lastVersion(); !strings.Contains(got, `"level":1`) {
+	if got := w.lastVersion(); !strings.Contains(got, `"level":3`) {
 		t.Errorf("the last version is %s", got)
 	}
 }

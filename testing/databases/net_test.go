@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
-	"github.com/millrace/millrace/internal/sinkcontract/onerelease"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/testutil/rowstore"
 	"github.com/millrace/millrace/io/sqlio"
@@ -107,9 +106,7 @@ func TestChangesOfAUniqueKeyMayArriveInAnyOrder(t *testing.T) {
 	s := codesTarget("codes").MirrorSink(db.DB, "codes")
 	s.(mirror.UniqueKeySink).AssumeUniqueKeys()
 	shard := sink.Shard{Of: 1, Owner: "0123456789abcdef"}
-	_, err := s.Open(t.Context(), shard)
-	wantError(t, err, "planned for the direct runner")
-	w, err := s.Open(onerelease.Declare(t.Context()), shard)
+	w, err := s.Open(t.Context(), shard)
 	check(t, err)
 
 	rng := rand.New(rand.NewPCG(1, 1))

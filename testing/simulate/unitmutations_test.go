@@ -33,7 +33,6 @@ var stateBackendMutations = []mutant.Mutation{
 	bug("a value chunk cache omits chunks spilled after it was filled", lists, "c.idlePasses = 0; c.chunkCount < parts", "c.idlePasses = 0; c.targetTable == nil"),
 	bug("another key inherits an evicted key's inline chunks", byWindows, "\tt.clearInlineChunks(i)\n", ""),
 	bug("a checkpoint omits a compressed list that is read after it began", byWindows, "		t.saveEntry(i) //", "		_ = i //"),
-	bug("inline chunks are saved in a format that older versions would misread", "internal/state/backend/inlinechunks.go", "\tt.state.pendingChanges.requireFormat(chunkedListFormat)\n", ""),
 	bug("preloading after a restore reloads a key that is already compressed", warms, " && !t.hasCompressedRecord(hash, k)", ""),
 	bug("compacted segments are not deleted from disk", compacts, "		for block := range s.blocks {\n", "		for block := range s.blocks * 0 {\n"),
 	bug("a restore merges segment values after newer values", segmentLoads,

@@ -30,7 +30,7 @@ func (g *keyedOp) configurePackedRows(row reflect.Type) {
 		size = backend.SizeOfPackedRow(row)
 		size.Encoded = keyedEntrySize.Encoded
 	}
-	g.writesShortRows = len(g.layout.Specs) == 1 && g.keys.UseShortRows()
+	g.writesShortRows = len(g.layout.Specs) == 1
 	if g.writesShortRows {
 		size.Encoded = shortRowBytes
 	}
@@ -49,12 +49,13 @@ func (g *keyedOp) configureSingleCell() {
 	hasSideInputs := len(g.op.Node.Inputs) > 1 // a due key may then hold the watermark
 	switch {
 	case !cell.Expires():
-		g.writesShortRows = g.keys.UseShortRows()
+		g.writesShortRows = true
 	case cell.Kind == binding.KindValue && cell.Clock == binding.EventTime && g.onExpiry == nil && !hasSideInputs:
-		g.writesShortRows = g.keys.ExpireBySweep(cell.TTL, readExpiryOfShortRow)
+		// An index of due times lists a key at its wakeup, which only the long form stores.
+		g.writesShortRows = !g.keys.IsSpillable() || g.keys.ExpireBySweep(cell.TTL, readExpiryOfShortRow)
 		size.Encoded += expiryBytes
 	}
-	if g.writesShortRows {
+	if g.writesShortRows && g.keys.IsSpillable() {
 		g.keys.SetEntrySize(size)
 		g.maxFreeListLen = backend.InitialHotEntries // so many keys are compressed at once, and a recycled value is empty
 	}

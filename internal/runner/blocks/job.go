@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/model"
@@ -130,6 +131,11 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 				"read the input with an unbounded source, such as a followed file or a topic, or use the direct runner", s.Head.Site, s.Head.Name))
 		}
 	}
+	for _, n := range p.Nodes() {
+		if needsBarriers(n) {
+			errs = append(errs, fmt.Errorf("%v: %s: the query was planned for the direct runner; add SET plan_version = 2", n.Site, n.Name))
+		}
+	}
 	if len(errs) == 0 {
 		errs = j.checkStateEncodable()
 	}
@@ -137,6 +143,17 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 		return nil, err
 	}
 	return j, nil
+}
+
+// needsBarriers reports whether n writes to a sink that needs a consistent input, which key groups that commit independently
+// do not give it.
+func needsBarriers(n *model.Node) bool {
+	spec, isSink := n.Spec.(interface{ Writes() any })
+	if !isSink {
+		return false
+	}
+	s, ok := spec.Writes().(mirror.UniqueKeySink)
+	return ok && s.AssumesUniqueKeys()
 }
 
 // checkStateEncodable opens a task for each stage and returns an error for any state that cannot be saved.

@@ -10,21 +10,7 @@ import "iter"
 type Changes struct {
 	fullBatches []changeBatch
 	changeBatch
-	format int
 }
-
-// Minimum checkpoint format versions for features that older releases would silently skip.
-const (
-	chunkedStateFormat = 4 // segments, value chunks, journals, sort indexes, and chunked side inputs
-	chunkedListFormat  = 6 // value chunks and inline chunks of lists that are read by key
-	shortRowsFormat    = 7 // rows without their windows
-	sweptKeysFormat    = 8 // expiring short rows, without a dueTimeIndex
-)
-
-// Format returns the minimum checkpoint format version that these changes require, or 0 if there is none.
-func (c *Changes) Format() int { return c.format }
-
-func (c *Changes) requireFormat(format int) { c.format = max(c.format, format) }
 
 // A changeBatch is a set of puts and deletions. Their keys and values are stored as offsets into the batch's bytes
 // field.
@@ -122,7 +108,7 @@ func (c *Changes) beginKey() int {
 }
 
 func (c *Changes) clear() {
-	*c = Changes{changeBatch: changeBatch{rangeDeletes: c.rangeDeletes[:0], deletes: c.deletes[:0], puts: c.puts[:0], bytes: c.bytes[:0]}, format: c.format}
+	*c = Changes{changeBatch: changeBatch{rangeDeletes: c.rangeDeletes[:0], deletes: c.deletes[:0], puts: c.puts[:0], bytes: c.bytes[:0]}}
 }
 
 // put adds an entry whose key is already in c.bytes. The value function appends its value.

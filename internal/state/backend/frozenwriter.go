@@ -52,7 +52,6 @@ func (e *frozenRecordWriter) save(d *Store, p *recordTable, budget int, write fu
 		}
 	}
 	d.frozenChanges.fullBatches = append(append(d.frozenChanges.fullBatches, c.fullBatches...), c.changeBatch)
-	d.frozenChanges.requireFormat(c.format)
 	e.changes = nil
 	return spent
 }

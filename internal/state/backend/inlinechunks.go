@@ -47,7 +47,6 @@ func (t *Table) attachInlineChunks(i Entry, value []byte) {
 	}
 	t.inlineChunks[i] = bytes.Clone(value)
 	t.Values.(AccumulatorSlab).Start(i)
-	t.state.pendingChanges.requireFormat(chunkedListFormat)
 }
 
 func (t *Table) clearInlineChunks(i Entry) {

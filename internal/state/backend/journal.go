@@ -238,7 +238,6 @@ func (p *spillableTable) putJournalChunks(w *JournalChunkWriter, j *journal, to 
 		to.fullBatches = append(to.fullBatches, changeBatch{puts: []putSpan{{byteSpan{0, keyEnd}, byteSpan{keyEnd, len(part)}}}, bytes: part}) // use the journal chunk as its own batch to avoid a copy
 	}
 	j.storedBytes += w.size
-	to.requireFormat(chunkedStateFormat)
 	start := to.beginKey()
 	to.bytes = append(to.bytes, w.key...)
 	return to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {

@@ -33,8 +33,8 @@ func TestAListThatOutgrowsTheMemoryIsNotReadForNewElements(t *testing.T) {
 			t.Fatalf("the entries take %d bytes of %d", s.Paging.Resident, room)
 		}
 	})
-	if s.Paging.Loaded > elements/100 || s.Format != 6 {
-		t.Errorf("%d values were read for %d elements, and the state has format %d", s.Paging.Loaded, elements, s.Format)
+	if s.Paging.Loaded > elements/100 {
+		t.Errorf("%d values were read for %d elements", s.Paging.Loaded, elements)
 	}
 	l.wantByKey(t, all, 1, 1)
 }
@@ -142,16 +142,6 @@ func TestReadSeesNewParts(t *testing.T) {
 	}
 }
 
-// Older versions can still restore state that contains only short lists.
-func TestShortListsNeedNoNewFormat(t *testing.T) {
-	s := backendtest.New()
-	l := openLists(s.Open(1<<16), byKey)
-	l.fill(listed{}, nth(0), 10_000)
-	if commit(t, s); s.Paging.Evicted == 0 || s.Format != 0 {
-		t.Errorf("with %d keys on the disk, the state has format %d", s.Paging.Evicted, s.Format)
-	}
-}
-
 func TestReloadedListIsSavedInChunks(t *testing.T) {
 	s := backendtest.New()
 	l, all := openLists(s.Open(1<<16), byKey), listed{}
@@ -163,8 +153,8 @@ func TestReloadedListIsSavedInChunks(t *testing.T) {
 	}
 	commit(t, s)
 	for name, l := range openSaved(s.Durable, byKey) {
-		if err := l.load(s.Durable); err != nil || s.Format != 6 {
-			t.Fatalf("%s: the state has format %d (%v)", name, s.Format, err)
+		if err := l.load(s.Durable); err != nil {
+			t.Fatalf("%s: %v", name, err)
 		}
 		l.wantByKey(t, all, 1, 1)
 	}

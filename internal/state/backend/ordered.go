@@ -144,7 +144,6 @@ func (p *spillableTable) freezeKeyCounts() {
 	}
 	c := &p.state.frozenChanges
 	p.sortIndex.keyCountsChanged = false
-	c.requireFormat(chunkedStateFormat) // older versions would not keep the sort index up to date
 	for g, n := range p.sortIndex.keyCounts {
 		start := c.beginKey()
 		c.bytes = p.appendDueIndexPrefix(c.bytes, keyCountEntryKind, p.state.lo+g)

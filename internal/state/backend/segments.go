@@ -128,7 +128,6 @@ func (w *segmentWriter) add(key []byte, value func(dst []byte) ([]byte, error)) 
 		to.bytes = appendBlockNumbers(w.table.segmentListKey(to.bytes, w.group), w.number, w.blocks)
 		to.puts = append(to.puts, putSpan{byteSpan{start, len(to.bytes)}, byteSpan{start: len(to.bytes)}})
 		w.block = &to.puts[len(to.puts)-1]
-		to.requireFormat(chunkedStateFormat)
 	}
 	b := append(binary.AppendUvarint(to.bytes, uint64(len(key))), key...)
 	at := len(b)

@@ -360,7 +360,6 @@ func (c *BroadcastStateTracker) writeKeys(to *Changes) {
 
 // putChunk adds a chunk to the changes. Its key is already in to.bytes[start:].
 func (c *BroadcastStateTracker) putChunk(to *Changes, start int, packed any, numbers ...uint64) {
-	to.requireFormat(chunkedStateFormat)
 	err := to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
 		dst = append(dst, broadcastChunkMarker)
 		for _, n := range numbers {

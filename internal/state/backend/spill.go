@@ -33,6 +33,9 @@ type SpillConfig struct {
 	// MaxRewriteBytes, if not 0, lowers the size limit for append-only values that each checkpoint rewrites in full.
 	// Larger values are saved incrementally, in chunks. A low limit is useful when checkpoints are frequent.
 	MaxRewriteBytes int
+	// Sweeps lets expiring keys do without an index; see sweep.go. A sweep deletes all expired keys of a key group in one
+	// burst, so it does not suit a Store that holds its writes in memory until a commit, or sends them to a cluster.
+	Sweeps bool
 
 	// Allocate, if set, returns n zeroed bytes to hold compressed entries. The bytes must stay valid until the returned
 	// free function is called or becomes unreachable.

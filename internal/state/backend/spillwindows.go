@@ -301,7 +301,7 @@ func (t *Table) decodeIntoEntry(i Entry, value []byte, appendOnly bool) bool {
 	switch {
 	case t.owner.hasListValues() && parts > 0 && len(payload) == 0:
 		t.Values.(AccumulatorSlab).Start(i)
-	case t.owner.hasListValues() && appendOnly && t.state.budget.hasEvicted && len(payload) >= t.state.minInlineChunkBytes(): // use inline chunks only after an eviction, so that state that never spills keeps the older format
+	case t.owner.hasListValues() && appendOnly && len(payload) >= t.state.minInlineChunkBytes():
 		t.attachInlineChunks(i, payload)
 	default:
 		if err := t.decodeValue(i, payload); err != nil {

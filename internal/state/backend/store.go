@@ -29,7 +29,6 @@ type Store struct {
 	frozenChanges     Changes // changes of the frozen interval
 	pendingChanges    Changes // pending changes of the current interval, such as deletions
 	saveErr           error
-	allowsShortRows   bool
 
 	peers           Peers        // nil if the task saves its shared state itself
 	pool            Pool         // see SaveOwnCopy
@@ -112,19 +111,6 @@ func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string
 // Call EnableKeyGroupConversion before any state is opened.
 func (d *Store) EnableKeyGroupConversion(groups int) { d.sourceKeyGroups = groups }
 
-// AllowShortRows lets state that is opened afterwards use a form that earlier releases cannot read. The runner must store
-// [Changes.Format].
-func (d *Store) AllowShortRows() { d.allowsShortRows = true }
-
-// UseShortRows reports whether t may write that form, and if so, raises the format of all later changes.
-func (t *Table) UseShortRows() bool {
-	if t.state == nil || !t.state.allowsShortRows {
-		return false
-	}
-	t.state.pendingChanges.requireFormat(shortRowsFormat)
-	return true
-}
-
 // SetDueTimesChanged sets a predicate that selects the states whose timer or expiry times may differ from those in the
 // checkpoint. The store rebuilds the time index of each selected state.
 func (d *Store) SetDueTimesChanged(changed func(cell string) bool) { d.dueTimesChanged = changed }
@@ -158,7 +144,7 @@ func (d *Store) Freeze() {
 	d.committedEpoch, d.sharedBudget.needsCheckpoint, d.sharedBudget.changedRows = d.lastCommittedEpoch(), false, 0
 	d.frozenEpoch = d.epoch &^ epochSavedBit
 	d.epoch, d.currentEntryEpoch = (d.frozenEpoch+1)|epochSavedBit, d.currentEntryEpoch^3
-	d.frozenChanges, d.pendingChanges = d.pendingChanges, Changes{format: d.pendingChanges.format}
+	d.frozenChanges, d.pendingChanges = d.pendingChanges, Changes{}
 	d.saveCursor, d.commitPending = 0, true
 	d.budget.frozenWriter.freeze(d, &d.budget.records) // must run before the windows add their range deletions, which are cheapest as part of the commit
 	for _, c := range d.states {

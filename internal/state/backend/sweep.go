@@ -38,11 +38,11 @@ const (
 	sweptKeysPerScan, sweptKeysPerCall = 16 << 10, 256 << 10
 )
 
-// ExpireBySweep replaces the index of due times of a new table, and reports whether the runner allows that. The keys must be
-// due only in event time, and only to be removed. The operator must then call [Table.ExpireUntil].
+// ExpireBySweep replaces the index of due times of a new table, and reports whether [SpillConfig.Sweeps] allows that. The
+// keys must be due only in event time, and only to be removed. The operator must then call [Table.ExpireUntil].
 func (t *Table) ExpireBySweep(lifetime time.Duration, read ExpiryReader) bool {
 	p := t.spill
-	if p == nil || !p.state.allowsShortRows {
+	if p == nil || !p.state.spillConfig.Sweeps {
 		return false
 	}
 	codec, isCompatible := p.state.codec.(*versionedCodec)
@@ -58,7 +58,6 @@ func (t *Table) ExpireBySweep(lifetime time.Duration, read ExpiryReader) bool {
 		earliestExpiries: slices.Repeat([]model.Timestamp{Never}, max(0, d.hi-d.lo)),
 	}
 	d.sweepsKeys = true
-	d.pendingChanges.requireFormat(sweptKeysFormat)
 	return true
 }
 

@@ -102,8 +102,7 @@ func (t *Table) spillEntry(i Entry, minChunkBytes int) (size int64) {
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)
 		t.setValueChunkCount(i, n+1)
 		t.Values.(AccumulatorSlab).Start(i)
-		if to.requireFormat(chunkedStateFormat); t.owner.hasListValues() { // defer writing the entry, because many more value chunks may follow
-			to.requireFormat(chunkedListFormat)
+		if t.owner.hasListValues() { // defer writing the entry, because many more value chunks may follow
 			t.clearInlineChunks(i)
 			t.MarkDirty(i)
 		} else {

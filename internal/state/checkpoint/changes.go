@@ -7,20 +7,10 @@ import (
 
 // Changes is a task's state delta since the last checkpoint. The range deletions in Drops, each [start, end), apply
 // first, then the deletions in DeletedKeys, then Puts. The slices are valid only during iteration.
-//
-// If the implementation has a Format method, the next
-// checkpoint and all later ones use at least the manifest format version that the method returns.
 type Changes interface {
 	Drops() iter.Seq2[[]byte, []byte]
 	DeletedKeys() iter.Seq[[]byte]
 	Puts() iter.Seq2[[]byte, []byte]
-}
-
-// requireFormat raises the store's format version to the one that c requires.
-func (s *Store) requireFormat(c Changes) {
-	if c, ok := c.(interface{ Format() int }); ok {
-		s.minFormatVersion = max(s.minFormatVersion, c.Format())
-	}
 }
 
 // A DroppedState is the [Changes] that delete all entries of the state cell or ledger with this ID.

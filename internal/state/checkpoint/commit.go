@@ -97,7 +97,7 @@ func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string,
 		return nil, "", err
 	}
 	c := *m
-	c.Format, c.KeyGroups = s.requiredFormat(m), s.opts.KeyGroups
+	c.Format, c.KeyGroups = Format, s.opts.KeyGroups
 	var err error
 	if c.Files, err = s.listFiles(dir); err != nil {
 		return nil, "", err

@@ -203,7 +203,7 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 		}},
 		{"newer checkpoint format", ErrNewerVersion, "checkpoint 3: written by a newer version: the checkpoint has format 9, but this version reads formats up to 8; run the newer version", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte {
-				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 2`), []byte(`"format": 9`), 1)
+				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 8`), []byte(`"format": 9`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
 		}},

@@ -17,49 +17,6 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// Manifest format versions. This release reads all of them.
-const (
-	// Format is the version written unless a checkpoint requires a later one.
-	Format = 2
-	// drainingFormat is required by Manifest.Draining. Older releases would resume reading and skip input, so they
-	// must reject the checkpoint.
-	drainingFormat = 3
-	// stateCellsFormat is required once a checkpoint contains state in an encoding that older releases would silently skip
-	// (see [Changes]). All later checkpoints require it too.
-	stateCellsFormat = 4
-	// partialAdvanceFormat is required by a [PartialAdvance]. Older releases would treat the watermark advance as complete and lose
-	// its results.
-	partialAdvanceFormat = 5
-	// chunkedListsFormat is like stateCellsFormat, but for chunked lists, which releases that support only formats up to 5 would
-	// skip.
-	chunkedListsFormat = 6
-	// preparedFileFormat is required by prepared output outside the manifest, which older releases would not commit. The
-	// short form of keys requires it too.
-	preparedFileFormat = 7
-	// latestFormat is like stateCellsFormat, for expiring keys in the short form, which older releases would never remove.
-	latestFormat = 8
-)
-
-// requiredFormat returns the minimum format version that the next checkpoint requires.
-func (s *Store) requiredFormat(m *Manifest) int {
-	format := max(Format, s.minFormatVersion)
-	if s.baseCheckpoint != nil && s.baseCheckpoint.manifest.Format >= chunkedListsFormat {
-		format = max(format, s.baseCheckpoint.manifest.Format)
-	} else if s.baseCheckpoint != nil && s.baseCheckpoint.manifest.Format >= stateCellsFormat {
-		format = max(format, stateCellsFormat)
-	}
-	if m.Draining {
-		format = max(format, drainingFormat)
-	}
-	if m.HasPartialAdvance() {
-		format = max(format, partialAdvanceFormat)
-	}
-	if m.needsPreparedFile() {
-		format = max(format, preparedFileFormat)
-	}
-	return format
-}
-
 // A Manifest describes a checkpoint, and lists its files. [Store.Commit] sets Format,
 // KeyGroups and Files.
 type Manifest struct {
@@ -402,11 +359,11 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, &head); err != nil {
 		return nil, fmt.Errorf("the manifest is corrupt: %w", err)
 	}
-	if head.Format < Format {
-		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads format %d", ErrUnsupportedOldVersion, head.Format, Format)
+	if head.Format < oldestFormat {
+		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats from %d", ErrUnsupportedOldVersion, head.Format, oldestFormat)
 	}
-	if head.Format > latestFormat {
-		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, latestFormat)
+	if head.Format > Format {
+		return nil, fmt.Errorf("%w: the checkpoint has format %d, but this version reads formats up to %d", ErrNewerVersion, head.Format, Format)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {

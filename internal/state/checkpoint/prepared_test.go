@@ -66,8 +66,8 @@ func TestLargeOutputIsOutsideTheManifest(t *testing.T) {
 	}
 	for name, fs := range map[string]vfs.FS{"original": fs, "copy": copied} {
 		m := withLoadedOutput(t, mustOpen(t, fs).Recovered())
-		if m.Format != preparedFileFormat || !reflect.DeepEqual(m.Sinks, largeAndSmallOutput()) {
-			t.Errorf("the %s has format %d, or other output", name, m.Format)
+		if !reflect.DeepEqual(m.Sinks, largeAndSmallOutput()) {
+			t.Errorf("the %s has other output", name)
 		}
 	}
 }

@@ -18,7 +18,6 @@ func (s *Store) Write(c Changes) error {
 	if s.closed {
 		return s.errClosed()
 	}
-	s.requireFormat(c)
 	return s.wrapError("writing spilled state", s.writeSpilledChanges(c))
 }
 

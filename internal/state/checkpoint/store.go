@@ -76,7 +76,6 @@ type Store struct {
 	lastIDFile         string   // name of the file that records lastID, or ""
 	openIterators      int      // number of open iterators
 	mayCompact         bool     // the restored state has been read, so the working database may be compacted
-	minFormatVersion   int      // highest format version that any applied change requires
 
 	baseCheckpointBytes atomic.Int64 // size of the base checkpoint
 
@@ -252,7 +251,6 @@ func (s *Store) Apply(c Changes) error {
 	if s.closed {
 		return s.errClosed()
 	}
-	s.requireFormat(c)
 	return s.wrapError("applying changes", s.apply(c))
 }
 

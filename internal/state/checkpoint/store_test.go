@@ -110,7 +110,7 @@ func TestStateMatchesAppliedChanges(t *testing.T) {
 // fullManifest returns a manifest with every field set.
 func fullManifest() *Manifest {
 	return &Manifest{
-		Format: Format, ID: 42, Savepoint: "before-2.0", Created: time.Date(2024, 2, 29, 12, 0, 0, 5, time.UTC),
+		Format: oldestFormat, ID: 42, Savepoint: "before-2.0", Created: time.Date(2024, 2, 29, 12, 0, 0, 5, time.UTC),
 		Transforms: []Transform{
 			{Name: "read", Kind: "Read", Site: "main.go:7", ExpiredUntil: model.MinTimestamp},
 			{Name: "count", Kind: "Count", Windows: "fixed(1m0s)", Site: "main.go:9", ExpiredUntil: model.MinTimestamp},
@@ -196,6 +196,7 @@ func TestARecoveredManifestIsTheOneCommitted(t *testing.T) {
 		t.Errorf("a new directory has %v", s.Recovered())
 	}
 	m := fullManifest()
+	m.Format = Format
 	if err := errors.Join(s.Commit(m), s.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -210,45 +211,27 @@ func TestARecoveredManifestIsTheOneCommitted(t *testing.T) {
 	}
 }
 
-// changesWithFormat wraps changes that require a minimum checkpoint format, because older versions would ignore their entries.
-type changesWithFormat struct {
-	changes
-	format int
-}
-
-func (c changesWithFormat) Format() int { return c.format }
-
-func TestACheckpointKeepsTheFormatThatItsCellsNeed(t *testing.T) {
-	for name, add := range map[string]func(*Store, Changes) error{"applied": (*Store).Apply, "written": (*Store).Write} {
-		fs := vfs.NewMem()
-		for i, c := range []Changes{changes{}, changesWithFormat{format: 4}, changes{}, changesWithFormat{format: 6}, changesWithFormat{format: 4}, changes{}} {
-			s := mustOpen(t, fs)
-			if err := errors.Join(add(s, c), s.Commit(&Manifest{ID: s.NextID()}), s.Close()); err != nil {
-				t.Fatal(err)
-			}
-			s = mustOpen(t, fs)
-			if got, want := s.Recovered().Format, []int{2, 4, 4, 6, 6, 6}[i]; got != want {
-				t.Errorf("%s: checkpoint %d has format %d, want %d", name, i+1, got, want)
-			}
-			if err := s.Close(); err != nil {
-				t.Fatal(err)
-			}
-		}
+func TestEveryCheckpointHasTheNewestFormat(t *testing.T) {
+	fs := vfs.NewMem()
+	s := mustOpen(t, fs)
+	if err := errors.Join(s.Commit(&Manifest{ID: s.NextID()}), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := mustOpen(t, fs).Recovered().Format, Formats[len(Formats)-1].Number; got != want {
+		t.Errorf("the format is %d, want %d", got, want)
 	}
 }
 
-// Versions without the Midway field would lose the rest of an unfinished watermark advance, so such a checkpoint uses a
-// newer format. The next checkpoint reverts to the older format.
-func TestACheckpointInALongStepHasAFormatOfItsOwn(t *testing.T) {
+func TestACheckpointKeepsAPartialAdvance(t *testing.T) {
 	fs := vfs.NewMem()
-	for i, midway := range [][]PartialAdvance{{{First: 64, Fired: 70, End: 128, At: -5}}, nil} {
+	for _, midway := range [][]PartialAdvance{{{First: 64, Fired: 70, End: 128, At: -5}}, nil} {
 		s := mustOpen(t, fs)
 		if err := errors.Join(s.Commit(&Manifest{ID: s.NextID(), Stages: []Stage{{Midway: midway}}}), s.Close()); err != nil {
 			t.Fatal(err)
 		}
 		s = mustOpen(t, fs)
-		if m := s.Recovered(); m.Format != 5-i || !slices.Equal(m.Stages[0].Midway, midway) {
-			t.Errorf("format %d has %v, want %v", m.Format, m.Stages[0].Midway, midway)
+		if m := s.Recovered(); !slices.Equal(m.Stages[0].Midway, midway) {
+			t.Errorf("got %v, want %v", m.Stages[0].Midway, midway)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -256,9 +239,7 @@ func TestACheckpointInALongStepHasAFormatOfItsOwn(t *testing.T) {
 	}
 }
 
-// Versions without the Draining field would resume reading from such a checkpoint, so it uses a format that they
-// reject.
-func TestACheckpointOfADrainHasAFormatOfItsOwn(t *testing.T) {
+func TestACheckpointRecordsADrain(t *testing.T) {
 	fs := vfs.NewMem()
 	for _, draining := range []bool{false, true, false} {
 		s := mustOpen(t, fs)
@@ -266,8 +247,8 @@ func TestACheckpointOfADrainHasAFormatOfItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		s = mustOpen(t, fs)
-		if m := s.Recovered(); m.Draining != draining || m.Format == 2 == draining {
-			t.Errorf("draining %t: recovered format %d, with draining %t", draining, m.Format, m.Draining)
+		if m := s.Recovered(); m.Draining != draining {
+			t.Errorf("draining %t: recovered %t", draining, m.Draining)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)

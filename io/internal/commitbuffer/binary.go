@@ -2,7 +2,6 @@ package commitbuffer
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -10,19 +9,23 @@ import (
 	"github.com/millrace/millrace/io/internal/stored"
 )
 
-// The binary form of a batch is its JSON form without elements, a zero byte, and then each element after its length as a
-// uvarint. JSON never contains a zero byte.
+// A stored batch is its JSON form without elements, a zero byte, and then each element after its length as a uvarint. JSON
+// never contains a zero byte. Versions 1 and 2 are only the JSON form, with the elements.
 const (
-	binaryBatchVersion = 3
-	headerEnd          = 0
+	batchVersion = 3
+	headerEnd    = 0
 )
 
-// minBinaryBytes is the size below which JSON costs too little to give up a form that earlier releases can read.
-const minBinaryBytes = 64 << 10
+func encodeBatch(batch Batch, elements [][]byte) []byte {
+	batch.Version = batchVersion
+	batch.Count = len(elements)
+	header := stored.Encode(batch)
 
-func encodeBinary(schema string, elements [][]byte, elementBytes int) []byte {
-	header := stored.Encode(Batch{Version: binaryBatchVersion, Token: rand.Text(), Schema: schema, Count: len(elements)})
-	data := make([]byte, 0, len(header)+1+elementBytes+2*len(elements))
+	size := len(header) + 1
+	for _, e := range elements {
+		size += 2 + len(e) // most lengths take at most two bytes
+	}
+	data := make([]byte, 0, size)
 	data = append(data, header...)
 	data = append(data, headerEnd)
 	for _, e := range elements {
@@ -32,10 +35,10 @@ func encodeBinary(schema string, elements [][]byte, elementBytes int) []byte {
 	return data
 }
 
-// decodeBatch decodes either form. The elements may share memory with data.
+// decodeBatch decodes a batch of any version. The elements may share memory with data.
 func decodeBatch(data []byte) (batch Batch, err error) {
 	header, rest, _ := bytes.Cut(data, []byte{headerEnd})
-	if err := stored.Decode("batch", header, binaryBatchVersion, &batch); err != nil {
+	if err := stored.Decode("batch", header, batchVersion, &batch); err != nil {
 		return batch, err
 	}
 

@@ -8,26 +8,22 @@ import (
 	"testing"
 )
 
-func TestOnlyALargeBatchIsBinary(t *testing.T) {
+func TestABatchOfAnySizeIsBinary(t *testing.T) {
 	codec, err := NewCodec[string]()
 	if err != nil {
 		t.Fatal(err)
 	}
-	large := []string{"", "\x00", strings.Repeat("x", minBinaryBytes)}
-	for _, c := range []struct {
-		rows                []string
-		isAllowed, isBinary bool
-	}{{large, true, true}, {large, false, false}, {large[:2], true, false}} {
+	large := []string{"", "\x00", strings.Repeat("x", 64<<10)}
+	for _, rows := range [][]string{large, large[:1]} {
 		w := codec.Writer()
-		w.AllowsBinary = c.isAllowed
-		for _, row := range c.rows {
+		for _, row := range rows {
 			if err := w.Write(t.Context(), &row, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 		data, err := w.Prepare(t.Context())
-		if err != nil || json.Valid(data) == c.isBinary {
-			t.Fatalf("%d rows, allowed %v: prepared %.40q, %v", len(c.rows), c.isAllowed, data, err)
+		if err != nil || json.Valid(data) {
+			t.Fatalf("%d rows: prepared %.40q, %v", len(rows), data, err)
 		}
 
 		batch, err := codec.Open(data)
@@ -40,8 +36,8 @@ func TestOnlyALargeBatchIsBinary(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if !slices.Equal(got, c.rows) {
-			t.Errorf("got %.9q, want %.9q", got, c.rows)
+		if !slices.Equal(got, rows) {
+			t.Errorf("got %.9q, want %.9q", got, rows)
 		}
 	}
 }
@@ -50,6 +46,13 @@ const storedBinaryBatch = `{"v":3,"token":"T1","schema":"string","elements":null
 
 func TestAStoredBinaryBatchOpens(t *testing.T) {
 	batch, err := decodeBatch([]byte(storedBinaryBatch))
+	if err != nil || batch.Token != "T1" || !slices.EqualFunc(batch.Elements, [][]byte{{1, 'a'}, {0}}, bytes.Equal) {
+		t.Errorf("got %+v, %v", batch, err)
+	}
+}
+
+func TestAStoredJSONBatchOpens(t *testing.T) {
+	batch, err := decodeBatch([]byte(`{"v":1,"token":"T1","schema":"string","elements":["AWE=","AA=="]}`))
 	if err != nil || batch.Token != "T1" || !slices.EqualFunc(batch.Elements, [][]byte{{1, 'a'}, {0}}, bytes.Equal) {
 		t.Errorf("got %+v, %v", batch, err)
 	}

@@ -26,12 +26,9 @@ type Batch struct {
 	Elements [][]byte `json:"elements"`
 	// Ends has the end index of each group of elements that is delivered together, or is nil if there are no groups.
 	Ends []int `json:"ends,omitempty"`
-	// Count is the number of elements that follow the header of the binary form, and otherwise 0.
+	// Count is the number of elements that follow the header. It is 0 in versions 1 and 2.
 	Count int `json:"count,omitempty"`
 }
-
-// A batch has the second version only if it has Ends, so that older programs can read all other batches.
-const batchVersion, groupedBatchVersion = 1, 2
 
 // A Codec encodes and decodes the batches of a sink. It takes each element as a *T, where T is the type argument of
 // [NewCodec]. It is not generic, so that the sinks that use it need not be.
@@ -61,8 +58,6 @@ func (b Codec) Writer() *Writer { return &Writer{codec: b} }
 type Writer struct {
 	// Bytes is the encoded size of the elements written since the last Prepare.
 	Bytes int
-	// AllowsBinary may be set if no worker of an earlier release can take over the prepared batches.
-	AllowsBinary bool
 
 	codec    Codec
 	elements [][]byte
@@ -101,12 +96,7 @@ func (w *Writer) Prepare(context.Context) ([]byte, error) {
 	if len(w.elements) == 0 {
 		return nil, nil
 	}
-	var data []byte
-	if w.AllowsBinary && w.Bytes >= minBinaryBytes {
-		data = encodeBinary(w.codec.schema.String(), w.elements, w.Bytes)
-	} else {
-		data = w.codec.Prepare(w.elements, nil)
-	}
+	data := w.codec.Prepare(w.elements, nil)
 	w.elements, w.Bytes = nil, 0
 	return data, nil
 }
@@ -117,11 +107,7 @@ func (b Codec) Encode(v any) ([]byte, error) { return b.encode(nil, v) }
 // Prepare returns the committable of a batch with a new token. The token is random because checkpoint numbers are not
 // unique: a failed checkpoint's number may be reused after a restart.
 func (b Codec) Prepare(elements [][]byte, ends []int) []byte {
-	batch := Batch{Version: batchVersion, Token: rand.Text(), Schema: b.schema.String(), Elements: elements, Ends: ends}
-	if ends != nil {
-		batch.Version = groupedBatchVersion
-	}
-	return stored.Encode(batch)
+	return encodeBatch(Batch{Token: rand.Text(), Schema: b.schema.String(), Ends: ends}, elements)
 }
 
 // Close implements [UntypedWriter].

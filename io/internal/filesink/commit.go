@@ -190,7 +190,7 @@ func (s *Files) decodeCommittables(ctx context.Context, prepared []sink.Committa
 			continue
 		}
 		var c committable
-		if err := stored.Decode("committable", p.Data, listVersion, &c); err != nil {
+		if err := stored.Decode("committable", p.Data, committableVersion, &c); err != nil {
 			return commitBatch{}, err
 		}
 		if c.List == nil || !c.matchesNaming(b.naming) {

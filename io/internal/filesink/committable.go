@@ -12,9 +12,8 @@ import (
 	"github.com/millrace/millrace/io/internal/stored"
 )
 
-// Committables are written as version 2, which added the directory ID to version 1. Version 3 is used only for a
-// committable that refers to a list file, so that older programs can still read committables without a list file.
-const committableVersion, listVersion = 2, 3
+// Version 2 of a committable added the directory ID, and version 3 the list file.
+const committableVersion = 3
 
 // A committable lists the files that one Prepare call made ready for commit. Names are relative to the sink's directory.
 type committable struct {
@@ -48,9 +47,7 @@ type replacedFile struct {
 }
 
 func (c committable) encode() []byte {
-	if c.Version = committableVersion; c.List != nil {
-		c.Version = listVersion
-	}
+	c.Version = committableVersion
 	return stored.Encode(c)
 }
 

@@ -11,10 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/millrace/millrace/internal/state/backend"
-	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -129,23 +125,7 @@ func TestKilledSpillingProcessesAreExactlyOnce(t *testing.T) {
 			if resumed < min(3, *kills/2) {
 				t.Errorf("of %d killed processes, only %d had resumed from a checkpoint", killed, resumed)
 			}
-			if name == longLists {
-				wantChunkedLists(t, folder)
-			}
 			t.Logf("%d kills, %d of them after resuming from a checkpoint; %d lines", killed, resumed, len(want))
 		})
-	}
-}
-
-// wantChunkedLists checks that lists were saved in chunks. It inspects the checkpoint format version, which stays
-// raised once a state directory has contained such lists.
-func wantChunkedLists(t *testing.T, folder string) {
-	t.Helper()
-	found, err := checkpoint.Inspect(vfs.Default, filepath.Join(folder, "state"), backend.DefaultKeyGroups)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if found.Manifest.Format != 6 {
-		t.Errorf("the checkpoint has format %d, so no list was saved in chunks", found.Manifest.Format)
 	}
 }

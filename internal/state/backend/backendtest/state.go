@@ -26,7 +26,6 @@ type State struct {
 	saveInProgress            bool                 // a call of Save is in progress
 	Full                      bool                 // makes Write fail
 	Fails                     error                // error returned by all calls
-	Format                    int                  // highest format version required by any changes
 	Reads                     int                  // number of point reads
 	Paging                    *backend.SpillConfig // configuration of the most recently opened store
 }
@@ -101,7 +100,6 @@ func (s *State) applyFailedCheckpoints() {
 }
 
 func (s *State) apply(c *backend.Changes) {
-	s.Format = max(s.Format, c.Format())
 	for k := range c.DeletedKeys() {
 		if _, ok := s.Now[string(k)]; !ok {
 			panic(fmt.Sprintf("deletion of nonexistent key %x", k))

@@ -82,9 +82,8 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 	store := backend.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
 	store.EnableSchemaMigration(d.restorePlan.Schemas)
 	store.SetDueTimesChanged(d.restorePlan.DueTimesChanged)
-	spillConfig := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
+	spillConfig := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate, Sweeps: true}
 	store.EnableSpilling(spillConfig)
-	store.AllowShortRows()
 	cfg.Store = store
 	d.configure(&cfg)
 	t, err := engine.NewTask(cfg)

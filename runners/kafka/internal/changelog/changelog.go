@@ -23,11 +23,8 @@ import (
 	"strings"
 )
 
-// The format version is the first byte of each record key. Format 2 is used only for snapshots in an object store.
-const (
-	Format            = 1
-	snapshotRefFormat = 2
-)
+// The format is the first byte of each record key. Format 2 added the references to snapshots in an object store.
+const oldestFormat, newestFormat = 1, 2
 
 // MaxRecordBytes is the maximum record size, well below the brokers' default limit of one megabyte.
 const MaxRecordBytes = 512 << 10

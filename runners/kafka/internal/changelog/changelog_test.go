@@ -90,7 +90,7 @@ func TestInvalidChangelogIsRejected(t *testing.T) {
 		"a missing step": {slices.Concat(TransactionRecords(1, nil), TransactionRecords(3, nil)), ErrCorrupt},
 		"half an entry":  {TransactionRecords(1, Entry{opSet, 5}), ErrCorrupt},
 		"a text":         {[]Record{{Key: []byte("hello")}}, ErrCorrupt},
-		"a later format": {[]Record{{Key: []byte{snapshotRefFormat + 1}}}, ErrNewerFormat},
+		"a later format": {[]Record{{Key: []byte{newestFormat + 1}}}, ErrNewerFormat},
 	} {
 		if _, err := read(c.records, 0, nil); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)

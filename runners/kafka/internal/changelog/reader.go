@@ -65,25 +65,18 @@ type recordKey struct {
 }
 
 func (k recordKey) encode() []byte {
-	b := []byte{k.format(), k.kind}
+	b := []byte{newestFormat, k.kind}
 	for _, n := range []uint64{k.transactionNumber, k.part, k.partCount} {
 		b = binary.AppendUvarint(b, n)
 	}
 	return b
 }
 
-func (k recordKey) format() byte {
-	if k.kind == kindSnapshotRef {
-		return snapshotRefFormat
-	}
-	return Format
-}
-
 func parseRecordKey(b []byte) (k recordKey, err error) {
 	switch {
-	case len(b) > 0 && b[0] > snapshotRefFormat && b[0] < ' ': // a printable byte indicates a foreign record
+	case len(b) > 0 && b[0] > newestFormat && b[0] < ' ': // a printable byte indicates a foreign record
 		return k, ErrNewerFormat
-	case len(b) < 2 || b[1] > kindSnapshotRef || b[0] != recordKey{kind: b[1]}.format():
+	case len(b) < 2 || b[1] > kindSnapshotRef || b[0] < oldestFormat || b[0] > newestFormat:
 		return k, fmt.Errorf("%w: another producer has written to the changelog topic", ErrCorrupt)
 	}
 	k.kind, b = b[1], b[2:]

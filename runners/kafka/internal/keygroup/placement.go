@@ -55,9 +55,3 @@ func (g *Group) placements() (all []placement) {
 	}
 	return all
 }
-
-// spreadsSources reports whether the application's format level excludes the releases that start every source at key group
-// 0. An import need not ask, because it creates the application.
-func (p *Plan) spreadsSources() bool {
-	return len(p.Versions) > 0 && p.Versions[len(p.Versions)-1].SpreadsSources()
-}

@@ -261,7 +261,7 @@ func (g *Group) assignSplits(s *stage) error {
 	if err != nil {
 		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing the source's splits: %w", err)}
 	}
-	if first && g.plan.spreadsSources() {
+	if first {
 		r.saved.First = firstKeyGroup(r.spec, g.placements(), g.plan.Groups)
 	}
 	splitsByGroup := make([][]source.Split, g.plan.Groups)

@@ -53,10 +53,8 @@ func compare(job *blocks.Job, last *Version, o compat.Options, functions *upgrad
 	}
 	v.Program = o.Program
 	if last == nil {
-		v.chooseInitialLevel(job.Plan.Pipeline)
 		return v, d, nil
 	}
-	v.inheritLevel(last)
 	v.Drained = last.Drained
 	v.Upgrade = last.Upgrade
 

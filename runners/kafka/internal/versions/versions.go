@@ -20,9 +20,8 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A Version that sets Renamed or Drained is written in format 2, so that older programs reject it instead of ignoring
-// those fields. Likewise, one that sets Level is written in format 3.
-const baseFormat, extendedFormat, levelFormat = 1, 2, 3
+// Records are written in the newest format. Format 2 added Renamed and Drained, and format 3 added Level.
+const oldestFormat, newestFormat = 1, 3
 
 // A Version is a record in the plans topic.
 type Version struct {
@@ -70,7 +69,6 @@ type Version struct {
 	// Recorded is the timestamp of the record, or zero if the version is not recorded yet.
 	Recorded time.Time `json:"-"`
 
-	neededLevel  int               // the level that this version's own pipeline needs; not stored
 	currentNames map[string]string // for the transforms in Description, or nil; not stored
 }
 
@@ -87,14 +85,11 @@ type Stage struct {
 
 // Encode returns the value of v's record.
 func (v Version) Encode() []byte {
-	switch {
-	case v.Level > 0:
-		v.Format = levelFormat
-	case v.Renamed != nil || v.Drained:
-		v.Format = extendedFormat
-	default:
-		v.Format = baseFormat
-	}
+	v.Format = newestFormat
+	return v.marshal()
+}
+
+func (v Version) marshal() []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // all fields are JSON-encodable
@@ -106,9 +101,9 @@ func (v Version) Encode() []byte {
 func Decode(b []byte) (*Version, error) {
 	var v Version
 	switch err := json.Unmarshal(b, &v); {
-	case v.Format > levelFormat || v.Level > len(formatLevels):
+	case v.Format > newestFormat || v.Level > level:
 		return nil, errors.New("a newer version of Millrace has written the record; use that version")
-	case err != nil || v.Format < baseFormat:
+	case err != nil || v.Format < oldestFormat:
 		return nil, errors.New("something other than Millrace has written the record; choose another application name")
 	}
 	return &v, nil
@@ -116,7 +111,7 @@ func Decode(b []byte) (*Version, error) {
 
 // FromJob returns the Version of job, ignoring earlier versions.
 func FromJob(job *blocks.Job) (*Version, error) {
-	v := &Version{Format: baseFormat}
+	v := &Version{Format: newestFormat, Level: level}
 	for _, s := range job.Plan.Stages {
 		compatibility, err := job.CheckCompatibility(s.ID, nil)
 		if err != nil {
@@ -131,8 +126,10 @@ func FromJob(job *blocks.Job) (*Version, error) {
 		}
 		v.Stages = append(v.Stages, stage)
 	}
+
+	// Blocks in flight carry the fingerprint, so it depends on neither the format nor the level.
 	h := fnv.New64a()
-	h.Write(v.Encode())
+	h.Write(Version{Format: oldestFormat, Stages: v.Stages}.marshal())
 
 	// A widened table keeps its stages, but a worker with the former columns would store short rows after the reread.
 	record := resolved.RecordOf(job.Plan.Pipeline)
@@ -142,8 +139,6 @@ func FromJob(job *blocks.Job) (*Version, error) {
 		}
 	}
 	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
-	v.neededLevel = levelOf(job.Plan.Pipeline)
-	v.Level = v.neededLevel
 	v.Consumers = consumersOf(job)
 	v.Destinations = destinationsOf(job.Plan.Pipeline)
 	v.Queries = blocks.QueryPartsOf(job.Plan.Pipeline)
@@ -165,10 +160,7 @@ func FromJob(job *blocks.Job) (*Version, error) {
 // worker must not commit output that another worker has prepared in a different location.
 func CompatibilityKey(all []*Version) string {
 	last := all[len(all)-1]
-	key := fmt.Sprintf("%016x", last.Fingerprint)
-	if level := protocolLevel(all); level > 0 {
-		key += fmt.Sprint("-level", level)
-	}
+	key := fmt.Sprintf("%016x-level%d", last.Fingerprint, last.Level)
 	h, moved := fnv.New64a(), false
 	for _, name := range slices.Sorted(maps.Keys(last.Places)) {
 		first := all[slices.IndexFunc(all, func(v *Version) bool { return v.Places[name] != "" })]

@@ -37,11 +37,12 @@
 //     changes.
 //   - ae5e195: checkpoint format 5, for a checkpoint taken while a task is partway through a watermark advance.
 //   - 7604610: checkpoint format 6, which stores the elements that JoinWithin buffers for a key in several chunks.
+//   - defe77c6, tables and sequences: checkpoint formats 7 and 8, which have short rows.
 //   - 8c6fa04d: SQL plan version 3, in which a database sink has no stage that stores its rows. It is a job of ./sqlapp.
 //
 // A Kafka runner sample holds a cluster's contents, in cluster.json, after ./kafkaapp has processed half of its
 // input. The 5304bab sample has topic format 1. The e30cf164 sample has format 2, in which the state log refers to
-// snapshots in an object store that the sample includes.
+// snapshots in an object store that the sample includes. The 26d6d0e8 sample has format level 3, with short rows.
 //
 // Invariant: a sample is never re-recorded or removed. If it cannot be restored, the library has a bug.
 //

@@ -60,9 +60,6 @@ func (u *planner) boundedEdit(in *Input) (reason, remedy *Note) {
 }
 
 func (u *planner) historyOf(in *Input) inputHistory {
-	if u.old.Unknown.Graph {
-		return u.summarizedHistory(in)
-	}
 	origins, between := savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
 	before := inputHistory{Has: u.hasRun, Origins: origins}
 	for _, t := range between {

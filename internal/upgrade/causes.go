@@ -333,10 +333,6 @@ func (u *planner) savedRevisions(in *Input) string {
 	if saved := u.savedInput(in); saved != nil {
 		return saved.Revisions
 	}
-	if u.old.Unknown.Graph {
-		feed, _ := u.savedFeed(in.Consumer)
-		return quoteRevisions(feed.Revisions)
-	}
 
 	// The saved path also has the transforms that were removed or renumbered since.
 	consumer := u.savedTransforms[in.Node.Name]

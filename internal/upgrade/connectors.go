@@ -48,7 +48,7 @@ func (u *planner) addExistingConnector(kind Item, n *Node, details ...*Note) {
 // isOtherDestination reports whether n is a sink with a name of its own, such as a sink of sqlio, and that name differs
 // from the saved one. It is then another sink, and not the same one at a new location.
 func isOtherDestination(saved Transform, n *Node) bool {
-	if saved.sinkName() != "" {
+	if saved.SinkName != "" {
 		return isOtherSink(saved, n)
 	}
 	return n.HasOwnName && DescriptionsDiffer(saved.Description, n.Description)

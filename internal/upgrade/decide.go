@@ -48,6 +48,8 @@ type planner struct {
 	formerNames     map[string]string
 	// sameExecutable is set if the checkpoint was taken by this executable, with the same arguments.
 	sameExecutable bool
+	// lacksDescription is the result of [Stored.lacksDescriptionOf].
+	lacksDescription bool
 
 	baseChanges []Change // the comparison without regard to tables
 	causes      map[*Input]cause
@@ -61,7 +63,7 @@ type planner struct {
 func Decide(old *Stored, job *Job, evidence Evidence, can Capabilities) Decision {
 	u := newPlanner(old, job, evidence, can)
 	u.sameExecutable = old.Program != "" && cmp.Or(old.Executable, old.Program) == cmp.Or(job.Executable, job.Program)
-	u.IsUnchanged = old.Program != "" && old.Program == job.Program && (old.Unknown.Graph || hasSameGraph(job, old))
+	u.IsUnchanged = old.Program != "" && old.Program == job.Program && hasSameGraph(job, old)
 
 	u.compareStates()
 	u.decideTables()
@@ -72,6 +74,7 @@ func Decide(old *Stored, job *Job, evidence Evidence, can Capabilities) Decision
 	u.refuseIncompleteWindows()
 	u.ignoreRenamesInRereadRows()
 	u.refuseLostWaitingElements()
+	u.refuseEditsWithoutDescription()
 	if can.MovesState {
 		u.listWork()
 	}
@@ -82,7 +85,8 @@ func newPlanner(old *Stored, job *Job, evidence Evidence, can Capabilities) *pla
 	return &planner{
 		old: old, job: job, evidence: evidence, can: can,
 		current: job.Transforms(), savedTransforms: old.byName(), formerNames: evidence.Matching.formerNames(),
-		causes: map[*Input]cause{}, stale: staleInputs{}, spared: map[*Input]bool{}, partial: map[string]*Partial{},
+		lacksDescription: old.lacksDescriptionOf(job),
+		causes:           map[*Input]cause{}, stale: staleInputs{}, spared: map[*Input]bool{}, partial: map[string]*Partial{},
 	}
 }
 

@@ -11,6 +11,7 @@
 // input is stale, and [unverifiedRules] if it may be. Use [editRules] if later starts must keep the note. The lists serve
 // all runners, and [Capabilities] choose between rebuilding a stale input and refusing it.
 // State that the user allows to be dropped is still refused if input would be lost with it; see waiting.go.
+// A record without a description admits no edit; see undescribed.go.
 // Declare a new [Reason] in reasons.go, with its text.
 //
 // Invariant: a decision depends only on the arguments of Decide, which does not modify them. This package imports no

@@ -31,6 +31,8 @@ type StageFit struct {
 	InFlightFailure string
 	// IsMisrouted is set if those elements may be meant for another sink.
 	IsMisrouted bool
+	// HasOtherSources is set if an input of the stage derives from other sources. It is for [Stored.HasOnlyStages].
+	HasOtherSources bool
 }
 
 // A StateFit describes how one stored state fits its current type. Its texts come from the coders.

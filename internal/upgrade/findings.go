@@ -44,7 +44,7 @@ func (s subject) findings() []Finding {
 		return nil
 	}
 	untapped := check.Untapped
-	if s.old.Unknown.Digests {
+	if s.old.LacksDigests {
 		untapped = nil
 		if slices.ContainsFunc(s.in.Origins, func(c *Collection) bool { return c.Retracts }) {
 			untapped = []Finding{{Consumer: s.in.Node.Name, Reason: NoDigestsInVersion}}

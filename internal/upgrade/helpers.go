@@ -8,10 +8,14 @@ import "slices"
 // isHelperOfEarlierRelease reports whether n is a helper transform that may be missing from the checkpoint only because
 // an earlier release of Millrace did not add it.
 func (u *planner) isHelperOfEarlierRelease(n *Node) bool {
-	return (u.old.Unknown.Helpers || n.MayStartEmpty) && u.isNew(n) && n.Traits.KeepsTable && slices.ContainsFunc(n.Owners, func(name string) bool {
-		_, known := u.savedTransforms[name]
-		return known
-	})
+	mayBeMissing := u.old.LacksDigests && u.can.MovesState || n.MayStartEmpty
+	return mayBeMissing && u.isNew(n) && u.old.hasOwnerOfHelper(n)
+}
+
+// hasOwnerOfHelper reports whether n is a table that serves a stored transform.
+func (s *Stored) hasOwnerOfHelper(n *Node) bool {
+	isStored := func(owner string) bool { return owner != n.Name && findTransform(s.Transforms, owner) != nil }
+	return n.Traits.KeepsTable && slices.ContainsFunc(n.Owners, isStored)
 }
 
 // isFedByNewHelper reports whether one of the origins of an input is such a helper.

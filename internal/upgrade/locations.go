@@ -37,17 +37,10 @@ func (u *planner) compareSinkLocations() {
 
 // isOtherSink reports whether n is another sink than a saved one, and not the same sink at a new location.
 func isOtherSink(saved Transform, n *Node) bool {
-	if before := saved.sinkName(); before != "" {
-		return before != n.sinkName()
+	if before := saved.SinkName; before != "" {
+		return before != n.SinkName
 	}
-	return n.sinkName() != "" && saved.Description != "" && saved.Description != n.Description
-}
-
-func (t *Transform) sinkName() string {
-	if len(t.Feeds) == 0 {
-		return ""
-	}
-	return t.Feeds[0].SinkName
+	return n.SinkName != "" && saved.Description != "" && saved.Description != n.Description
 }
 
 // refuseMisroutedSinks rejects unnamed sinks that have exchanged their numbers while elements may be in flight to them.

@@ -13,8 +13,6 @@ type Matching struct {
 	Names map[string]string
 	// Unmatched explains why stored transforms of SQL have no counterpart, by their index.
 	Unmatched map[int]*Note
-	// ByPosition holds the transforms that the record of an earlier release cannot tell apart.
-	ByPosition map[*Node]bool
 	// InheritsVersions holds the temporal joins that take only the versions of their counterparts. The runner must discard the
 	// waiting events, which have other columns.
 	InheritsVersions map[*Node]bool
@@ -25,16 +23,13 @@ type Matching struct {
 func Match(old *Stored, job *Job, can Capabilities) Matching {
 	names := lists.Map(old.Transforms, func(t Transform) string { return t.Name })
 	m := Matching{Names: lineage.ApplyRenamings(names, job.Renamings)}
-	if !old.Unknown.SinkStages { // otherwise a sink's stage cannot follow the sink
-		matchSinks(m.Names, old, job)
-	}
+	matchSinks(m.Names, old, job)
 	if can.ChecksConnectors {
 		matchRenamedConsumers(m.Names, old, job)
 	}
 	if can.MovesState && slices.ContainsFunc(job.Nodes, isSQL) {
 		sql := matchSQL(m.Names, old, job, can)
 		m.Unmatched = sql.reasons
-		m.ByPosition = sql.byPosition
 		m.InheritsVersions = sql.inheritsVersions
 	}
 	return m
@@ -53,16 +48,10 @@ func (m Matching) formerNames() map[string]string {
 
 // WithNames returns a copy of s whose transforms have other names.
 func (s *Stored) WithNames(now map[string]string) *Stored {
-	rename := func(name string) string { return now[name] }
 	renamed := new(*s)
 	renamed.Transforms = slices.Clone(s.Transforms)
-	for i := range renamed.Transforms {
-		t := &renamed.Transforms[i]
-		t.Name = rename(t.Name)
-		t.Feeds = slices.Clone(t.Feeds)
-		for port, feed := range t.Feeds {
-			t.Feeds[port].Origins = SortedSet(lists.Map(feed.Origins, rename))
-		}
+	for i, t := range renamed.Transforms {
+		renamed.Transforms[i].Name = now[t.Name]
 	}
 	return renamed
 }

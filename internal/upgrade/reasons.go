@@ -204,17 +204,20 @@ var (
 	NoExemptionAdvice     = newReason("start without -allow-partial %q")
 	UpgradeReplacedAdvice = newReason("workers do not rebuild state; " + upgradeCommand)
 
+	// Records without a description.
+	UndescribedAddition = newReason("it is new, and the stored job has no description to check an edit against")
+	UndescribedRemoval  = newReason("its state would be dropped, and the stored job has no description to check an edit against")
+	UndescribedRewiring = newReason("it reads other sources, and the stored job has no description to check an edit against")
+	RunUnchangedAdvice  = newReason("run the unchanged program once with this version of Millrace, which stores the description, and then deploy the edit; " +
+		"or accept results that may be wrong (-allow-partial %q)")
+
 	// Edits of SQL.
 	MovedSides     = newReason("the sides of a join have changed places, and this state cannot follow; to keep it, restore their order, and add new sides last")
 	AmbiguousMatch = newReason("several parts of the edited statement could continue it; " +
 		"to keep it, restart after each step of the edit, and edit one branch at a time")
-	EditedGeneratedColumn = newReason("the generated column %s has changed")
-	UnrecordedMatch       = newReason("the checkpoint of an earlier release does not show which part of the edited statement continues it; " +
-		"to keep it, first restart with the unchanged script")
-	UndoOrAcceptAdvice = newReason("undo the edit; or %s; or accept results that may be wrong (-allow-partial %q)")
-	MissedStream       = newReason("it is new, and does not receive the earlier rows of streams")
-	MatchedByPosition  = newReason("the checkpoint of an earlier release does not tell it from a similar part of its statement; " +
-		"its state is right unless those parts were reordered")
+	EditedGeneratedColumn   = newReason("the generated column %s has changed")
+	UndoOrAcceptAdvice      = newReason("undo the edit; or %s; or accept results that may be wrong (-allow-partial %q)")
+	MissedStream            = newReason("it is new, and does not receive the earlier rows of streams")
 	KeepsWrittenRows        = newReason("the query has changed, and the rows that it has written from a stream stay as they are")
 	EditedFilters           = newReason("its filters have changed, and it keeps the rows that the former filters selected")
 	UnsharedGeneratedColumn = newReason("the generated column %s was added to its input or removed from it, and it keeps the earlier rows as they were")
@@ -229,7 +232,6 @@ var (
 	StateOfOtherTables    = newReason("it would continue the state of %s, which has read other tables")
 	IndistinguishablePart = newReason("its state cannot be told from that of a similar part of the statement")
 	StateOfOtherPart      = newReason("the parts of the statement have moved, and it would continue the state of another part: %s")
-	MovedParts            = newReason("the parts of the statement have moved, and it would continue the state of another part")
 	FormerPartOf          = newReason("a former part of %s")
 
 	// The stages of Kafka workers.

@@ -56,7 +56,6 @@ func (u *planner) findNewTable(in *Input) *Node {
 // of the two are not compared.
 func (u *planner) hasLostTable(n *Node) bool {
 	lost := u.savedUpstream(n.Name)
-	u.addFeedOrigins(lost, n.Name)
 	for _, current := range upstreamNodes(n) {
 		delete(lost, current.Name)
 	}

@@ -56,14 +56,8 @@ func savedPathOf(from *Stored, t Transform, in *Input) (origins []string, betwee
 
 // hadOriginsOf reports whether a saved transform had the origins of an input, at the same port.
 func (s *Stored) hadOriginsOf(t Transform, in *Input) bool {
-	switch {
-	case !s.Unknown.Graph:
-		origins, _ := savedPathOf(s, t, in)
-		return slices.Equal(origins, in.originNames())
-	case in.Port < len(t.Feeds):
-		return slices.Equal(t.Feeds[in.Port].Origins, in.feed().Origins)
-	}
-	return slices.Equal(t.StageOrigins[in.Port], in.feed().Origins)
+	origins, _ := savedPathOf(s, t, in)
+	return slices.Equal(origins, in.originNames())
 }
 
 // SortedSet sorts names in place, and returns them without duplicates.
@@ -90,10 +84,6 @@ func (u *planner) isRewired(in *Input) bool {
 
 // originsOf returns the sorted names of an input's origins in both jobs. The former are nil if they are unknown.
 func (u *planner) originsOf(in *Input) (before, now []string) {
-	if u.old.Unknown.Graph {
-		saved, _ := u.savedFeed(in.Consumer)
-		return saved.Origins, in.feed().Origins
-	}
 	before, _ = savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
 	return before, in.originNames()
 }
@@ -113,9 +103,6 @@ func (u *planner) hasOtherPath(in *Input) bool {
 
 // hasOtherLogic reports whether the SQL on the way to an input has changed. It is true if the checkpoint has no record.
 func (u *planner) hasOtherLogic(in *Input) bool {
-	if u.old.Unknown.Graph {
-		return !u.hasSameQuery(in.Node)
-	}
 	_, between := savedPathOf(u.old, u.savedTransforms[in.Node.Name], in)
 	var before, now []string
 	for _, t := range between {

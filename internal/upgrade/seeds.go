@@ -26,7 +26,7 @@ func (m *sqlMatch) mustReplaceSeed(n *Node, saved Transform) bool {
 // match a replay that lacks the row, so the checkpoint must have none.
 func mayReplaceSeeds(from *Stored, p *Job, can Capabilities) bool {
 	readsInput := !from.Finished && !from.Draining
-	return can.mayRebuild() && from.Unknown.Digests && readsInput && p.RetainsRows
+	return can.mayRebuild() && from.LacksDigests && readsInput && p.RetainsRows
 }
 
 // isReplacedSeed reports whether a new seed has taken the name of a saved transform.

@@ -68,7 +68,6 @@ func (j *Job) IsRecomputable(n *Node) bool {
 }
 
 // sourcesByInput returns, for each input of a transform, the names of the sources upstream that are outside the scope.
-// It needs no records, so it also applies to the checkpoints of earlier releases.
 func sourcesByInput(all []Transform, t Transform, scope string) (names [][]string) {
 	for _, input := range t.From {
 		var sources []string

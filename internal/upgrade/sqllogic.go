@@ -13,7 +13,7 @@ import (
 // returns nil if the checkpoint does not record SQL.
 func (u *planner) originsWithEditedSQL(in *Input) (edited []*Collection) {
 	saved := u.old.Transforms
-	if !u.comparesSQL() && !u.old.TablesKeepDigests || u.old.Unknown.Logic {
+	if !u.comparesSQL() && !u.old.TablesKeepDigests || u.lacksDescription {
 		return nil
 	}
 	for _, c := range in.Origins {
@@ -30,10 +30,7 @@ func (u *planner) originsWithEditedSQL(in *Input) (edited []*Collection) {
 // hasEditedSQLWithoutDigests reports whether the SQL between a table and the input has changed, and no replay can show
 // whether the rows are the same. An example is a new filter on a savepoint of the Kafka runner.
 func (s subject) hasEditedSQLWithoutDigests() bool {
-	switch {
-	case s.old.Unknown.Graph:
-		return s.hasEditedFeed(s.in)
-	case s.old.TablesKeepDigests:
+	if s.old.TablesKeepDigests {
 		return len(s.originsWithEditedSQL(s.in)) > 0
 	}
 
@@ -79,24 +76,24 @@ func logicBetween(graph []Transform, table string, in *Input) (digest string, is
 		case slices.ContainsFunc(in.Origins, func(c *Collection) bool { return c.Producer.Name == t.Name }):
 			// The paths through another origin are compared from that origin.
 		default:
-			digests[i] = ExtendLogic(paths, t.Logic)
+			digests[i] = extendLogic(paths, t.Logic)
 		}
 	}
 	return "", false
 }
 
-// ExtendLogic returns the digest of a transform with the given logic, which a table reaches on the given paths.
-func ExtendLogic(paths []string, logic string) string {
+// extendLogic returns the digest of a transform with the given logic, which a table reaches on the given paths.
+func extendLogic(paths []string, logic string) string {
 	slices.Sort(paths) // the branches of a union have no order
 	last := paths[len(paths)-1]
 	if logic == "" && (len(paths) == 1 || last == "") {
 		return last
 	}
-	return DigestOf(append(paths, logic))
+	return digestOf(append(paths, logic))
 }
 
-// DigestOf returns a short hash. Runners store the results of this function and of [ExtendLogic].
-func DigestOf(parts []string) string {
+// digestOf returns a short hash.
+func digestOf(parts []string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	return fmt.Sprintf("%x", sum[:8])
 }

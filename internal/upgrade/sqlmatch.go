@@ -27,8 +27,6 @@ type sqlMatch struct {
 	scopes map[string]string
 	// reasons explains why saved transforms have no counterpart, by index.
 	reasons map[int]*Note
-	// byPosition holds the transforms that an earlier release's checkpoint cannot tell apart.
-	byPosition map[*Node]bool
 	// inheritsVersions is as in [Matching].
 	inheritsVersions map[*Node]bool
 	// replacesSeeds is the result of [mayReplaceSeeds].
@@ -39,7 +37,7 @@ type sqlMatch struct {
 func matchSQL(now map[string]string, from *Stored, p *Job, can Capabilities) *sqlMatch {
 	m := &sqlMatch{
 		Job: p, old: from.WithNames(now), current: p.Transforms(),
-		saved: map[*Node]int{}, scopes: map[string]string{}, reasons: map[int]*Note{}, byPosition: map[*Node]bool{},
+		saved: map[*Node]int{}, scopes: map[string]string{}, reasons: map[int]*Note{},
 		replacesSeeds: mayReplaceSeeds(from, p, can), inheritsVersions: map[*Node]bool{},
 	}
 	m.matchRenamedStatements()
@@ -122,21 +120,10 @@ func (m *sqlMatch) pair(g *matchGroup, n *Node, i int) {
 	g.saved = slices.DeleteFunc(g.saved, func(other int) bool { return other == i })
 }
 
-// filter returns the members of g that satisfy the predicates.
-func (g *matchGroup) filter(node func(*Node) bool, saved func(int) bool) matchGroup {
-	return matchGroup{
-		nodes: slices.DeleteFunc(slices.Clone(g.nodes), func(n *Node) bool { return !node(n) }),
-		saved: slices.DeleteFunc(slices.Clone(g.saved), func(i int) bool { return !saved(i) }),
-	}
-}
-
 func (m *sqlMatch) matchGroup(g *matchGroup) {
-	if slices.ContainsFunc(g.saved, func(i int) bool { return m.old.Transforms[i].SQL == nil }) {
-		m.matchWithoutRecords(g)
-	} else {
-		m.matchByRecords(g)
-		m.explainUnmatched(g)
-	}
+	m.matchUndescribed(g)
+	m.matchByRecords(g)
+	m.explainUnmatched(g)
 
 	// A wrong match of state that can be rebuilt is harmless, because the digests of its input then differ. The same
 	// holds for a source, whose description is compared.
@@ -146,6 +133,18 @@ func (m *sqlMatch) matchGroup(g *matchGroup) {
 			m.pair(g, n, g.saved[i])
 		}
 	}
+}
+
+// matchUndescribed pairs the saved transforms without an [Operator] by name, and removes the rest of them from g.
+func (m *sqlMatch) matchUndescribed(g *matchGroup) {
+	isUndescribed := func(i int) bool { return m.old.Transforms[i].SQL == nil }
+	for _, n := range slices.Clone(g.nodes) {
+		i := slices.IndexFunc(g.saved, func(i int) bool { return isUndescribed(i) && m.nameOf(i) == n.Name })
+		if i >= 0 {
+			m.pair(g, n, g.saved[i])
+		}
+	}
+	g.saved = slices.DeleteFunc(g.saved, isUndescribed)
 }
 
 // matchByRecords pairs the members of g that [matchRules] identify.
@@ -187,42 +186,6 @@ func (m *sqlMatch) explainUnmatched(g *matchGroup) {
 			if column := editedGeneratedColumn(before, now); column != "" {
 				m.reasons[i] = note(EditedGeneratedColumn, Text(column))
 			}
-		}
-	}
-}
-
-// matchWithoutRecords matches a group with the checkpoint of an earlier release, which shows only the sources upstream of
-// each transform.
-func (m *sqlMatch) matchWithoutRecords(g *matchGroup) {
-	all, scope := m.old.Transforms, g.nodes[0].Query.Scope
-	for _, n := range slices.Clone(g.nodes) {
-		key := sourcesKey(m.current, m.current[n.ID], scope)
-		equal := g.filter(
-			func(other *Node) bool { return sourcesKey(m.current, m.current[other.ID], scope) == key },
-			func(i int) bool { return sourcesKey(all, all[i], scope) == key },
-		)
-		if len(equal.nodes) != len(equal.saved) {
-			for _, i := range equal.saved {
-				m.reasons[i] = note(UnrecordedMatch)
-			}
-			continue
-		}
-		for k, twin := range equal.nodes {
-			m.byPosition[twin] = len(equal.nodes) > 1 && twin.Class != model.Source && !m.isRebuildable(twin)
-			m.pair(g, twin, equal.saved[k])
-		}
-	}
-
-	// The graph is no evidence if the checkpoint does not have it, or if a source has been replaced.
-	for _, n := range slices.Clone(g.nodes) {
-		i := slices.IndexFunc(g.saved, func(i int) bool { return m.nameOf(i) == n.Name })
-		if i < 0 {
-			continue
-		}
-		t := all[g.saved[i]]
-		isGone := func(source string) bool { return findTransform(m.current, source) == nil }
-		if len(t.From) == 0 || slices.ContainsFunc(slices.Concat(sourcesByInput(all, t, scope)...), isGone) {
-			m.pair(g, n, g.saved[i])
 		}
 	}
 }

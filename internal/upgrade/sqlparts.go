@@ -75,7 +75,7 @@ func (r matchRule) equalTo(part *Transform, parts []*Transform) []*Transform {
 // familyOf returns the transforms that have the same [Transform.Family] as t, in the order of their names.
 func familyOf(t Transform, all []Transform) (family []*Transform) {
 	for i := range all {
-		if all[i].Family == t.Family {
+		if all[i].Family() == t.Family() {
 			family = append(family, &all[i])
 		}
 	}
@@ -90,7 +90,7 @@ func (u *planner) whyMisplaced(n *Node) *Note {
 	if saved.SQL != nil && u.hasChangedSides(n) {
 		return note(StateOfOtherPart, Text(saved.SQL.Title))
 	}
-	if saved.Family == "" {
+	if saved.Family() == "" {
 		return nil
 	}
 

@@ -45,10 +45,7 @@ func (u *planner) attributeToStatements() {
 // adviseOnDayWindows extends the remedies if the job has new state in local days. An earlier release has stored the same
 // query with days in UTC, under another name.
 func (u *planner) adviseOnDayWindows() {
-	isNewInLocalDays := func(n *Node) bool {
-		return isSQL(n) && n.Query.HasLocalDays && n.Class == model.Exchange && u.isNew(n)
-	}
-	if !u.old.Exists || !slices.ContainsFunc(u.job.Nodes, isNewInLocalDays) {
+	if !u.hasNewStateInLocalDays() {
 		return
 	}
 	for i := range u.Changes {
@@ -62,6 +59,13 @@ func (u *planner) adviseOnDayWindows() {
 		}
 		c.Remedy = allOf(remedies)
 	}
+}
+
+func (u *planner) hasNewStateInLocalDays() bool {
+	isNewInLocalDays := func(n *Node) bool {
+		return isSQL(n) && n.Query.HasLocalDays && n.Class == model.Exchange && u.isNew(n)
+	}
+	return u.old.Exists && slices.ContainsFunc(u.job.Nodes, isNewInLocalDays)
 }
 
 // comparesSQL reports whether a job with SQL continues a stored job.
@@ -91,9 +95,6 @@ func (u *planner) editedStream(in *Input) *Note {
 	if !isSQL(n) || u.old.Finished || u.isNew(n) || u.stale.isRebuilt(n) {
 		return nil
 	}
-	if u.evidence.Matching.ByPosition[n] {
-		return note(MatchedByPosition)
-	}
 	before := u.savedTransforms[n.Name].SQL
 	now := n.SQL
 	hasStream := slices.ContainsFunc(in.Origins, func(c *Collection) bool { return !isTable(c) && !isConstant(c.Producer) })
@@ -104,10 +105,7 @@ func (u *planner) editedStream(in *Input) *Note {
 		return note(KeepsWrittenRows)
 	}
 
-	var notes []*Note
-	if before.Aggregates != nil || !u.old.Unknown.Graph { // early summaries omit them
-		notes = editedAggregates(before.Aggregates, now.Aggregates)
-	}
+	notes := editedAggregates(before.Aggregates, now.Aggregates)
 	if before.Filters != now.Filters {
 		notes = append(notes, note(EditedFilters))
 	}

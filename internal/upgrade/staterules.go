@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/millrace/millrace/model"
@@ -86,16 +85,10 @@ func (s savedState) ambiguousOwner() *Note {
 // misplacedPart applies if the state is that of another part of the statement, as after the branches of a union are swapped.
 // State that can move has followed its part; see [Match].
 func (s savedState) misplacedPart() *Note {
-	if s.can.MovesState || s.node.Family == "" {
+	if s.can.MovesState || s.node.Family() == "" {
 		return nil
 	}
-	reason := s.whyMisplaced(s.node)
-	for _, in := range s.job.Inputs {
-		if in.Node == s.node && s.old.Unknown.Graph {
-			reason = cmp.Or(reason, s.whyInputHasMoved(in))
-		}
-	}
-	return reason
+	return s.whyMisplaced(s.node)
 }
 
 func (s savedState) changedWhileFiring() *Note {

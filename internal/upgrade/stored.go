@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,7 +18,11 @@ type Stored struct {
 	Program, Executable string
 	Finished, Draining  bool
 	Transforms          []Transform
-	Unknown             Unknown
+	// HasOnlyStages is set if the record has no graph; see [Stored.Completed].
+	HasOnlyStages bool
+	// LacksDigests is set if the job has kept no digests of the rows that consumers have received, or has not saved them. A
+	// savepoint of the Kafka runner is an example.
+	LacksDigests bool
 	// TablesKeepDigests is set if the digests of rows are stored with the tables, and not in [History.Tables]. Their
 	// differences are then in [Evidence.Functions].
 	TablesKeepDigests bool
@@ -28,26 +33,6 @@ type Stored struct {
 	States []string
 	// PendingSinks names the sinks whose prepared output may not be committed.
 	PendingSinks []string
-}
-
-// Unknown lists what a record lacks, because an earlier release or another runner has written it. A rule must not take
-// the absence of such a value for a change.
-type Unknown struct {
-	// Digests stands for the digests of the rows that consumers have received.
-	Digests bool
-	// Logic stands for the digests of the SQL between tables and their consumers.
-	Logic bool
-	// Operators stands for [Transform.SQL].
-	Operators bool
-	// Graph stands for the stateless transforms, [Transform.From], and the kinds of transforms without a stage. The
-	// rules then compare [Transform.Feeds]; see summaries.go.
-	Graph bool
-	// Feeds and Descriptions stand for those fields of [Transform]. They matter only if the graph is unknown.
-	Feeds, Descriptions bool
-	// Helpers is set if the release may not have added the helper transforms that this one adds.
-	Helpers bool
-	// SinkStages is set if the record does not show which sink each buffering stage belongs to.
-	SinkStages bool
 }
 
 // A SavedSource is a source with a read position.
@@ -87,30 +72,25 @@ type Transform struct {
 	// Columns names the columns of the SQL rows in the state.
 	Columns map[string][]string
 
-	// These fields come from the headers of state logs, and from the summaries of the Kafka runner.
+	// These fields come from the headers of state logs, and from the versions of the Kafka runner.
 
-	// Family is equal for the stateful transforms of SQL whose names differ only in a serial number, and otherwise "".
-	Family string
 	// Alike holds the distinguishing features of the unnamed transforms that could have this one's name.
 	Alike map[string][]string
-	// Feeds describes each input of a consumer.
-	Feeds []Feed
+	// SinkName is the name that a sink has of its own, if any.
+	SinkName string
 	// SinkOfStage is the sink whose elements this stage buffers, or "".
 	SinkOfStage string
 
 	History
 }
 
-// A Feed summarizes the paths to an input of a consumer.
-type Feed struct {
-	// Origins are the sorted names of the nearest upstream stages, other than those that only redistribute.
-	Origins []string
-	// Combiner holds the type of the consumer's combiner, and Revisions the labels of [model.Revision] on the paths.
-	Combiner, Revisions []string
-	// SinkName is the name that the sink has of its own, if any.
-	SinkName string
-	// Logic holds a digest of the SQL between each table and the input, by the table's name.
-	Logic map[string]string
+// Family is equal for the stateful transforms of SQL whose names differ only in a serial number, and otherwise "".
+func (t *Transform) Family() string {
+	// Only exchanges record their windows.
+	if t.SQL == nil || t.SQL.Scope == "" || t.Windows == "" {
+		return ""
+	}
+	return fmt.Sprintf("%q %q %q", t.Kind, t.SQL.Scope, t.SQL.Role)
 }
 
 // A History records what has happened to a transform.
@@ -121,9 +101,7 @@ type History struct {
 	HasStage bool
 	// HasSideInputs is set if the state includes a side input, and so may include elements that wait for it.
 	HasSideInputs bool
-	// StageOrigins holds [Feed.Origins] by port, for a transform that has a stage on the Kafka runner. All releases record it.
-	StageOrigins map[int][]string
-	Progress     Progress
+	Progress      Progress
 	// Tables describes the inputs that derive from tables.
 	Tables []TableInput
 	// Partial is set if the transform has missed input.

@@ -46,9 +46,6 @@ func (u *planner) isNew(n *Node) bool {
 // hasRun reports whether the old job had a source or consumer with n's name.
 func (u *planner) hasRun(n *Node) bool {
 	saved, known := u.savedTransforms[n.Name]
-	if u.old.Unknown.Graph {
-		_, known = u.savedFeed(Consumer{Node: n})
-	}
 	return known || saved.HasStage
 }
 
@@ -57,10 +54,6 @@ func (u *planner) isNewInput(in *Input) bool { return u.isNew(in.Node) || u.isAd
 
 // isAddedInput reports whether an existing transform has gained an input, or has not stored that input before.
 func (u *planner) isAddedInput(in *Input) bool {
-	if u.old.Unknown.Graph {
-		_, existed := u.savedFeed(in.Consumer)
-		return !existed && !u.isNew(in.Node)
-	}
 	saved := u.savedTransforms[in.Node.Name]
 	if u.isNew(in.Node) || len(saved.From) == 0 { // early checkpoints do not record the graph
 		return false
@@ -70,7 +63,7 @@ func (u *planner) isAddedInput(in *Input) bool {
 }
 
 // hasDigests reports whether the version that took the checkpoint recorded what its consumers received.
-func (u *planner) hasDigests() bool { return !u.old.Unknown.Digests }
+func (u *planner) hasDigests() bool { return !u.old.LacksDigests }
 
 // hasVerdict reports whether a state of n has one of the verdicts, without regard to tables.
 func (u *planner) hasVerdict(n *Node, verdicts ...Verdict) bool {

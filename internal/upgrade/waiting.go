@@ -60,10 +60,6 @@ func (u *planner) changeThatDropsBuffer(saved Transform) *Change {
 // isRemovedWithResults reports whether no output of the job can miss the elements of the saved transform with the given
 // index. A new output may be the successor of a removed one.
 func (u *planner) isRemovedWithResults(index int) bool {
-	if u.old.Unknown.Graph {
-		return false
-	}
-
 	// The transforms are in topological order.
 	isDownstream := map[int]bool{index: true}
 	isUnaffected := map[string]bool{}

@@ -16,9 +16,10 @@ import (
 
 // This file stores the description of the job, and compares a restored program with it. Flink has no state for a whole job, so
 // key group 0 of each keyed stage that follows an unbounded source has a copy. A resume block opens that key group before any
-// checkpoint contains new input. A copy with the source would become outdated when its splits end.
+// checkpoint contains new input. A copy with the source would become outdated when its splits end. A bounded job
+// has no resume blocks, so all its keyed stages have a copy.
 
-// descriptionStateID names the bag that has a [compat.Description]. Earlier releases neither write nor read it.
+// descriptionStateID names the bag that has a [compat.Description].
 const descriptionStateID = "description"
 
 func followsUnboundedSource(s *plan.Stage) bool {
@@ -30,9 +31,16 @@ func followsUnboundedSource(s *plan.Stage) bool {
 	return false
 }
 
+func (b *keyedBundle) storesDescription() bool {
+	if b.HasRecords {
+		return followsUnboundedSource(b.job.Plan.Stages[b.Stage])
+	}
+	return b.Flink && !b.Unsaved
+}
+
 // updateDescription returns an error if the program cannot continue the described job, and otherwise replaces the description.
 func (b *keyedBundle) updateDescription(g int) error {
-	if g != 0 || !b.HasRecords || !followsUnboundedSource(b.job.Plan.Stages[b.Stage]) {
+	if g != 0 || !b.storesDescription() {
 		return nil
 	}
 	current, err := b.w.unverified.description()

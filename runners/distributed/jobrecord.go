@@ -27,7 +27,8 @@ type jobRecord struct {
 }
 
 // jobRecordMagic precedes the JSON of a record, and a checksum follows it. A program can thereby find the record in the files
-// of a savepoint, whose format is internal to Flink.
+// of a savepoint, whose format is internal to Flink. The record cannot be in a file of its own: Flink takes savepoints and
+// checkpoints without the submitting process, and tells a worker neither when nor where.
 const jobRecordMagic = "\xff\x00millrace job\x00\xff"
 
 func (r jobRecord) encode() []byte {

@@ -227,6 +227,5 @@ func (r Runner) buildPlan(p *model.Pipeline) (Runner, *blocks.Job, error) {
 		plan.BatchSize = localdb.Budget(r.StateMemory).BatchSize(plan)
 	}
 	plan.AllowDropped = r.AllowDropped
-	plan.RejectEditedQueries()
 	return r, plan, nil
 }

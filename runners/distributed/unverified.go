@@ -110,6 +110,6 @@ func (r *Runner) logUndetectedEdits() {
 
 func logLimitsOfRestores(logger *slog.Logger) {
 	logger.Info("a restore on Flink rebuilds nothing, and may not detect edits to the use of streams and bounded inputs, "+
-		"or to stored fields and environment variables; with a savepoint of an earlier release, also those to mirrors, combiners and revisions",
+		"or to stored fields and environment variables; with a savepoint that has no description of its job, also those to SQL, mirrors, combiners and revisions",
 		"to do", "after such an edit, reprocess the input if earlier rows must reflect it")
 }

@@ -70,7 +70,6 @@ func (j *Job) Describe() *upgrade.Job {
 		head := job.Nodes[s.Head.ID]
 		head.Alike = siblings.featuresByName
 		head.Signature = siblings.headSignature
-		head.Family = j.queryParts[head.Name].Role
 	}
 	for _, in := range job.Inputs {
 		if in.HoldsVersions {

@@ -49,7 +49,7 @@ func (j *Job) checkHeader(s *plan.Stage, saved, current *logIdentity, upgrades [
 	job := j.described()
 	evidence := upgrade.Evidence{
 		Stages:    map[*upgrade.Node]upgrade.StageFit{job.Nodes[s.Head.ID]: {States: describe.States(upgrades), Undeclared: undeclared}},
-		Functions: &upgrade.FunctionCheck{Replayed: j.comparePaths(saved, current)},
+		Functions: &upgrade.FunctionCheck{Replayed: addedReaders(s.Head, saved)},
 	}
 	for _, c := range upgrade.Decide(saved.convert(job, s), job, evidence, SavepointCapabilities(j.AllowPartial)).Changes {
 		switch {
@@ -83,32 +83,25 @@ func (id *logIdentity) convert(job *upgrade.Job, s *plan.Stage) *upgrade.Stored 
 	head.Windows = id.Windows
 	head.Alike = id.Alike
 
-	// The header lists all similar parts of the stage's statement, including those that are gone.
+	if id.Parts != nil && head.SQL != nil {
+		id.replaceFamily(old, *head)
+	}
+	return old
+}
+
+// replaceFamily gives old the similar parts of the stage's statement that the header lists, including those that are gone.
+func (id *logIdentity) replaceFamily(old *upgrade.Stored, head upgrade.Transform) {
 	for i := range old.Transforms {
-		old.Transforms[i].Family = ""
+		if t := &old.Transforms[i]; t.Family() != "" && t.Family() == head.Family() {
+			t.SQL = nil
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(id.Parts)) {
 		i := slices.IndexFunc(old.Transforms, func(t upgrade.Transform) bool { return t.Name == name })
 		if i < 0 {
 			i = len(old.Transforms)
-			old.Transforms = append(old.Transforms, upgrade.Transform{Name: name})
+			old.Transforms = append(old.Transforms, upgrade.Transform{Name: name, Kind: head.Kind, Windows: head.Windows})
 		}
-		id.Parts[name].AddTo(&old.Transforms[i])
+		old.Transforms[i].SQL = id.Parts[name].Operator(head.SQL)
 	}
-	return old
-}
-
-// comparePaths returns the differences in a table's readers and in the digests of their SQL. Either may be unrecorded.
-func (j *Job) comparePaths(saved, current *logIdentity) (findings []upgrade.Finding) {
-	for _, name := range current.Readers {
-		if saved.Readers != nil && !slices.Contains(saved.Readers, name) {
-			findings = append(findings, upgrade.Finding{Consumer: name, Reason: upgrade.WouldMissRows, Origin: current.Stage})
-		}
-	}
-	for _, path := range slices.Sorted(maps.Keys(current.Logic)) {
-		if saved.Logic != nil && saved.Logic[path] != current.Logic[path] {
-			findings = append(findings, upgrade.Finding{Consumer: j.pathConsumers[path], Reason: upgrade.EditedSQL})
-		}
-	}
-	return findings
 }

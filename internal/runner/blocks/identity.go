@@ -26,10 +26,11 @@ type logIdentity struct {
 	// be assigned this transform's default name to the features that distinguish it. It is nil if the user named this
 	// transform.
 	Alike map[string][]string `json:"alike,omitempty"`
-	// Logic holds a digest for each path with SQL that starts or ends at the stage; see [Job.RejectEditedQueries].
-	Logic map[string]string `json:"logic,omitempty"`
-	// Parts describes a stateful transform of an SQL statement and its siblings; see [Job.RejectEditedQueries].
-	Parts QueryParts `json:"parts,omitempty"`
+
+	// Only a saved header has these fields; see summaries.go.
+
+	// Parts summarizes a stateful transform of an SQL statement and its siblings, by name.
+	Parts map[string]QueryPart `json:"parts,omitempty"`
 	// Readers lists the consumers of the stage's retractions. It is nil, as opposed to empty, if they were not recorded.
 	Readers []string `json:"readers,omitzero"`
 }
@@ -37,11 +38,6 @@ type logIdentity struct {
 // newStateIdentity returns the identity of a task whose state is in store.
 func (j *Job) newStateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *logIdentity {
 	identity := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblingSignatures[s].featuresByName}
-	identity.Logic = j.queryLogic[s.Head.Name]
-	identity.Parts = j.queryParts.Siblings(s.Head.Name)
-	if j.tableReaders != nil {
-		identity.Readers = append([]string{}, j.tableReaders[s.Head.Name]...)
-	}
 	store.Schemas(func(id uint32, schemas []string) { identity.Cells[names[id]] = schemas })
 	return identity
 }

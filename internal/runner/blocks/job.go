@@ -52,12 +52,8 @@ type Job struct {
 	// Taps holds the taps that the tasks run, by stage; see [BundleResult.Taps].
 	Taps map[int][]*engine.Tap
 
-	pendingCalls      *PendingCalls                // see [Job.WithPendingCalls]
-	queryParts        QueryParts                   // nil unless edited queries are rejected
-	queryLogic        map[string]map[string]string // logIdentity.Logic by stage name; see [Job.RejectEditedQueries]
-	pathConsumers     map[string]string            // the consumer at the end of each path in queryLogic
-	tableReaders      map[string][]string          // logIdentity.Readers by stage name
-	described         func() *upgrade.Job          // a shared result of [Job.Describe]
+	pendingCalls      *PendingCalls       // see [Job.WithPendingCalls]
+	described         func() *upgrade.Job // a shared result of [Job.Describe]
 	siblingSignatures map[*plan.Stage]siblingSignature
 	ports             map[portKey]*exchangePort
 	sideRows          *sidePool

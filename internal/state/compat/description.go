@@ -47,7 +47,7 @@ func (d Description) DecideSavepoint(job *upgrade.Job, can upgrade.Capabilities)
 	}
 	evidence := upgrade.Evidence{Matching: upgrade.Match(old, job, can), Stages: map[*upgrade.Node]upgrade.StageFit{}}
 	for _, n := range job.Nodes {
-		if n.Family != "" { // only the whole job shows that the sides of a join have changed places
+		if n.Family() != "" { // only the whole job shows that the parts of a statement have changed places
 			evidence.Stages[n] = upgrade.StageFit{}
 		}
 	}

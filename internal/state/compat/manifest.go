@@ -20,12 +20,7 @@ import (
 // readManifest returns the description of the job that has taken a checkpoint.
 func readManifest(m *checkpoint.Manifest, sinksCommitted bool) *upgrade.Stored {
 	old := &upgrade.Stored{Exists: m.ID != 0, Program: m.Program, Finished: m.Finished, Draining: m.Draining}
-	old.Unknown = upgrade.Unknown{
-		Helpers:   m.Program == "",
-		Digests:   m.Program == "",
-		Logic:     !slices.ContainsFunc(m.Transforms, func(t checkpoint.Transform) bool { return t.Logic != "" }),
-		Operators: !slices.ContainsFunc(m.Transforms, func(t checkpoint.Transform) bool { return t.SQL != nil }),
-	}
+	old.LacksDigests = m.Program == ""
 	for _, t := range m.Transforms {
 		out := upgrade.Transform{
 			Name: t.Name, Kind: t.Kind, Site: t.Site, Windows: t.Windows, Trigger: t.Trigger, Lateness: t.Lateness,
@@ -33,7 +28,7 @@ func readManifest(m *checkpoint.Manifest, sinksCommitted bool) *upgrade.Stored {
 			Marks: t.Marks, From: t.Inputs, Revisions: t.Revisions, Logic: t.Logic, Columns: t.Columns, SQL: (*upgrade.Operator)(t.SQL),
 			Inferred: t.Inferred, PlanVersion: t.PlanVersion, History: readHistory(m, t),
 		}
-		if old.Unknown.Operators || t.SQL != nil && t.SQL.Scope == "" {
+		if t.SQL != nil && t.SQL.Scope == "" {
 			out.KeyedTable = lineage.KeyedTableOf(t.Name)
 		}
 		old.Transforms = append(old.Transforms, out)

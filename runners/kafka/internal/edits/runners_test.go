@@ -124,15 +124,6 @@ func onKafkaRestore(_ *testing.T, e edit) *runners.PlanDiff {
 }
 
 func onKafka(t *testing.T, e edit) *runners.PlanDiff {
-	diff := afterVersion(t, e, func(*versions.Version) {})
-	converted := afterVersion(t, e, func(v *versions.Version) { v.Description = nil })
-	if summarize(diff) != summarize(converted) {
-		t.Errorf("%s: the description gives\n%sand the record of an earlier release gives\n%s", e.name, format(diff), format(converted))
-	}
-	return diff
-}
-
-func afterVersion(t *testing.T, e edit, adjust func(*versions.Version)) *runners.PlanDiff {
 	newJob := func(build program, executable string) (*blocks.Job, compat.Options) {
 		p := build.pipeline()
 		job := must(keygroup.NewJob(p, 1, func(*model.Node) bool { return false }))
@@ -141,7 +132,6 @@ func afterVersion(t *testing.T, e edit, adjust func(*versions.Version)) *runners
 	before, o := newJob(e.before, "old")
 	last := must(versions.FromJob(before))
 	last.Program = o.Program
-	adjust(last)
 	last = must(versions.Decode(last.Encode()))
 
 	after, o := newJob(e.after, "new")
@@ -174,7 +164,6 @@ func onFlink(t *testing.T, e edit) *runners.PlanDiff {
 	logs := map[string][]byte{}
 	for _, build := range []program{e.before, e.after} {
 		job := must(blocks.NewJob(build.pipeline(), 1))
-		job.RejectEditedQueries()
 		job.AllowPartial = e.allowPartial
 		for _, s := range job.Plan.Stages {
 			if s.Head.Class == model.Source {
@@ -200,7 +189,6 @@ func onFlink(t *testing.T, e edit) *runners.PlanDiff {
 
 	before := must(blocks.NewJob(e.before.pipeline(), 1))
 	after := must(blocks.NewJob(e.after.pipeline(), 1))
-	after.RejectEditedQueries()
 	can := blocks.SavepointCapabilities(e.allowPartial)
 	decision := must(must(compat.DescriptionOf(before.Describe())).DecideSavepoint(after.Describe(), can))
 	changes := slices.DeleteFunc(decision.Changes, func(c upgrade.Change) bool { return c.Verdict != upgrade.Refused && c.Partial == nil })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/transforms"
@@ -28,15 +29,30 @@ func TestStoredRecordsResumeAndRevealEdits(t *testing.T) {
 			if (last.Description != nil) != (form == "description") {
 				t.Errorf("%s.%s is read as the other form", sample, form)
 			}
-			for want, build := range map[string]program{"continues": e.before, "refused": e.after} {
-				job := must(keygroup.NewJob(build.pipeline(), 1, func(*model.Node) bool { return false }))
-				_, diff, err := versions.NewSuccessor(job, last, compat.Options{Program: "new"})
-				if summarize(must(diff, err)) != want {
-					t.Errorf("%s.%s: want %q, got\n%s", sample, form, want, format(diff))
+			next, diff := succeed(e.before, last)
+			if summarize(diff) != "continues" {
+				t.Errorf("%s.%s: the unchanged program gives\n%s", sample, form, format(diff))
+			}
+
+			// Only a description is certain to reveal an edit. The unchanged program has stored one.
+			records := []*versions.Version{next}
+			if form == "description" {
+				records = append(records, last)
+			}
+			for _, record := range records {
+				if _, diff := succeed(e.after, record); summarize(diff) != "refused" {
+					t.Errorf("%s.%s: the edit gives\n%s", sample, form, format(diff))
 				}
 			}
 		}
 	}
+}
+
+// succeed returns the record that a program stores after last, and its changes.
+func succeed(build program, last *versions.Version) (*versions.Version, *runners.PlanDiff) {
+	job := must(keygroup.NewJob(build.pipeline(), 1, func(*model.Node) bool { return false }))
+	next, diff, err := versions.NewSuccessor(job, last, compat.Options{Program: "new"})
+	return must(versions.Decode(must(next, err).Encode())), diff
 }
 
 func TestCopyingTheRowsOfAMirrorDoesNotExcuseAnotherEdit(t *testing.T) {

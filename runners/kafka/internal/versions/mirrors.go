@@ -5,7 +5,6 @@ import (
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/upgrade"
-	"github.com/millrace/millrace/model"
 )
 
 // This file records the destinations of mirrors.
@@ -30,13 +29,6 @@ func (d Destination) hasLocationOf(other Destination) bool {
 	return d.Location == other.Location && (d.Server == other.Server || d.Server == "" || other.Server == "")
 }
 
-// destinationsOf returns the value of [Version.Destinations] for p.
-func destinationsOf(p *model.Pipeline) map[string]Destination {
-	all := map[string]Destination{}
-	for _, n := range p.Nodes() {
-		if d := mirror.Of(n); d != nil {
-			all[n.Name] = Destination{Location: d.Location, Server: d.Server, Key: upgrade.SortedSet(slices.Clone(d.Key))}
-		}
-	}
-	return all
+func destinationOf(d *upgrade.Destination) Destination {
+	return Destination{Location: d.Location, Server: d.Server, Key: upgrade.SortedSet(slices.Clone(d.Key))}
 }

@@ -18,12 +18,16 @@ const SinkStageSuffix = "/Reshuffle"
 
 // withCurrentNames returns v with the current names in job, and the map of renamed stages, which is nil if there are none.
 func (v Version) withCurrentNames(job *blocks.Job, described *upgrade.Job) (_ *Version, stages map[string]string, err error) {
-	old, err := v.read()
+	old, err := v.read(described)
 	if err != nil {
 		return nil, nil, err
 	}
-	old.Unknown.SinkStages = !v.NamesSinks && len(job.OriginalNames) > 0
 	now := upgrade.Match(old, described, capabilities(compat.Options{})).Names
+	if !v.NamesSinks && len(job.OriginalNames) > 0 { // a numbered stage could not follow its sink
+		for name := range now {
+			now[name] = name
+		}
+	}
 	for name, number := range job.OriginalNames {
 		if !v.NamesSinks && v.StageIndex(number) >= 0 {
 			now[number] = name
@@ -64,33 +68,15 @@ func (v Version) withCurrentNames(job *blocks.Job, described *upgrade.Job) (_ *V
 func (v *Version) renameConsumers(now map[string]string) {
 	v.Destinations = withRenamedKeys(v.Destinations, now)
 	v.Queries = withRenamedKeys(v.Queries, now)
-
-	places, consumers := v.Places, v.Consumers
-	v.Places = map[string]string{}
-	for name, description := range places {
-		v.Places[now[name]] = description
-	}
-	if consumers != nil {
-		v.Consumers = map[string][]Input{}
-	}
-	for name, inputs := range consumers {
-		for _, in := range inputs {
-			var origins []string
-			for _, origin := range in.Origins {
-				origins = append(origins, now[origin])
-			}
-			in.Origins = upgrade.SortedSet(origins)
-			logic := map[string]string{}
-			for table, digest := range in.Logic {
-				logic[now[table]] = digest
-			}
-			in.Logic = logic
-			v.Consumers[now[name]] = append(v.Consumers[now[name]], in)
-		}
-	}
+	v.Places = withRenamedKeys(v.Places, now)
+	v.Consumers = withRenamedKeys(v.Consumers, now)
+	v.SinkNames = withRenamedKeys(v.SinkNames, now)
 }
 
 func withRenamedKeys[V any](byName map[string]V, now map[string]string) map[string]V {
+	if byName == nil {
+		return nil
+	}
 	renamed := map[string]V{}
 	for name, value := range byName {
 		renamed[cmp.Or(now[name], name)] = value

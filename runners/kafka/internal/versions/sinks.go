@@ -11,14 +11,19 @@ import (
 
 // This file keeps the pending output of a sink from reaching another sink.
 
-// sinkNameOf returns the name that a sink has of its own, as a sink of sqlio does, or "".
-func sinkNameOf(n *model.Node) string {
-	if spec, ok := n.Spec.(interface{ Writes() any }); ok {
-		if s, ok := spec.Writes().(interface{ SinkName() string }); ok {
-			return s.SinkName()
+// sinkNamesOf returns the value of [Version.SinkNames] for p. A sink of sqlio has such a name.
+func sinkNamesOf(p *model.Pipeline) map[string]string {
+	names := map[string]string{}
+	for _, n := range p.Nodes() {
+		spec, isSink := n.Spec.(interface{ Writes() any })
+		if !isSink {
+			continue
+		}
+		if s, ok := spec.Writes().(interface{ SinkName() string }); ok && s.SinkName() != "" {
+			names[n.Name] = s.SinkName()
 		}
 	}
-	return ""
+	return names
 }
 
 // isMisrouted reports whether a stage may receive elements for another sink, because the two have exchanged their numbers.

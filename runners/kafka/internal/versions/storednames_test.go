@@ -113,9 +113,7 @@ func TestStoredNamesDoNotChange(t *testing.T) {
 		}
 		summarized := *v
 		summarized.Description = nil
-		older := summarized
-		older.Consumers = nil
-		for _, last := range []*versions.Version{v, &summarized, &older} { // an unchanged program restarts, also after an earlier release
+		for _, last := range []*versions.Version{v, &summarized} { // an unchanged program restarts, also after an earlier release
 			_, diff, err := versions.NewSuccessor(job, last, compat.Options{})
 			if err != nil || slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
 				t.Errorf("%s: an unchanged program has the changes %v: %v", name, diff.Changes, err)

@@ -8,7 +8,6 @@ import (
 	"github.com/millrace/millrace/internal/runner/digests"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade"
-	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -65,9 +64,12 @@ func compare(job *blocks.Job, last *Version, o compat.Options, functions *upgrad
 	if err != nil {
 		return nil, d, err
 	}
-	old, err := last.read()
+	old, err := last.read(described)
 	if err != nil {
 		return nil, d, err
+	}
+	if old.HasOnlyStages {
+		old = old.Completed(described, last.hadConsumer)
 	}
 
 	evidence := upgrade.Evidence{Matching: upgrade.Matching{Names: v.Renamed}, Stages: map[*upgrade.Node]upgrade.StageFit{}, Functions: functions}
@@ -77,6 +79,7 @@ func compare(job *blocks.Job, last *Version, o compat.Options, functions *upgrad
 			return nil, d, err
 		}
 		fit.IsMisrouted = isMisrouted(job, s, last, v)
+		fit.HasOtherSources = old.HasOnlyStages && v.hasOtherSources(s.Head.Name, last)
 		evidence.Stages[described.Nodes[s.Head.ID]] = fit
 	}
 	return v, upgrade.Decide(old, described, evidence, capabilities(o)), nil
@@ -105,15 +108,14 @@ func (v *Version) describe(job *blocks.Job) *upgrade.Job {
 	described.Program = v.Program
 	described.Executable = identityOf(v.Program)
 	for _, n := range described.Nodes {
-		v.addSummaries(&n.Transform)
+		v.addSinkNames(&n.Transform)
 	}
 	return described
 }
 
-// addSummaries adds what v records about a transform's place in the graph.
-func (v *Version) addSummaries(t *upgrade.Transform) {
-	t.Feeds = lists.Map(v.Consumers[t.Name], func(in Input) upgrade.Feed { return upgrade.Feed(in) })
-	t.Family = v.Queries[t.Name].Role
+// addSinkNames adds the name that a sink has of its own, or the sink of a buffering stage.
+func (v *Version) addSinkNames(t *upgrade.Transform) {
+	t.SinkName = v.SinkNames[t.Name]
 	if sink, ok := strings.CutSuffix(t.Name, SinkStageSuffix); ok {
 		t.SinkOfStage = sink
 	}

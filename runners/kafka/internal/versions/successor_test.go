@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -112,7 +113,6 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 		name          string
 		before, after program
 		refusal, text string // in the error, and in the diff
-		needsRecord   bool   // the change is detected only if the record has Consumers
 	}{
 		{name: "new aggregation", before: nothing, after: sumOfA, refusal: "existing rows of a"},
 		{name: "new join", before: nothing, refusal: "existing rows of a", after: func(_, a, b rows) {
@@ -133,21 +133,21 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 			before: func(_, a, _ rows) { sum(a, model.Name("first")) },
 			after:  func(_, a, _ rows) { sum(rekey(sum(a, model.Name("first"))), x) }},
 		{name: "rewired input", before: sumOfA, refusal: "and now comes from b/", after: func(_, _, b rows) { sum(transforms.Reshuffle(b), x) }},
-		{name: "other combiner", before: sumOfA, refusal: "combiner has changed", needsRecord: true, after: func(_, a, _ rows) {
+		{name: "other combiner", before: sumOfA, refusal: "combiner has changed", after: func(_, a, _ rows) {
 			transforms.CombinePerKey(transforms.Reshuffle(a), transforms.Counting[int64], x)
 		}},
 		{name: "revision upstream", refusal: "revision has changed",
 			before: func(_, a, _ rows) { sum(rekey(a), x) },
 			after:  func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) }},
-		{name: "removed revision", refusal: "revision has changed", needsRecord: true,
+		{name: "removed revision", refusal: "revision has changed",
 			before: func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) },
 			after:  func(_, a, _ rows) { sum(a, x) }},
-		{name: "renumbered function with a revision", needsRecord: true,
+		{name: "renumbered function with a revision",
 			before: func(_, a, _ rows) { sum(rekey(a, model.Revision("2")), x) },
 			after:  func(s, a, _ rows) { rekey(s); sum(rekey(a, model.Revision("2")), x) }},
 		{name: "added cell", text: "is new", before: keeps("a"), after: keeps("a", "b")},
-		{name: "edited selection of a bounded input", refusal: "has been read already", needsRecord: true, before: selects("1"), after: selects("2")},
-		{name: "edited selection after a call", refusal: "has been read already", needsRecord: true, before: calls("1"), after: calls("2")},
+		{name: "edited selection of a bounded input", refusal: "has been read already", before: selects("1"), after: selects("2")},
+		{name: "edited selection after a call", refusal: "has been read already", before: calls("1"), after: calls("2")},
 		{name: "new source", before: nothing, after: func(s, _, _ rows) {
 			sum(transforms.Table(transforms.Create(s.Pipeline(), row{}), model.Name("c")), x)
 		}},
@@ -165,45 +165,104 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 				transforms.ForEachElement(a, ignore, model.WithRetractions())
 			}},
 	} {
-		for _, form := range []string{"description", "summaries", "stages"} { // earlier releases have recorded less
-			hasConsumers := form != "stages"
-			t.Run(c.name+" from "+form, func(t *testing.T) {
-				record := func(build program) *versions.Version {
-					v, _ := successor(t, build, nil, compat.Options{})
-					if form != "description" {
-						v.Description = nil
-					}
-					if !hasConsumers {
-						v.Consumers = nil
-					}
-					return v
+		t.Run(c.name, func(t *testing.T) {
+			record := func(build program) *versions.Version {
+				v, _ := successor(t, build, nil, compat.Options{})
+				return v
+			}
+			for _, last := range []*versions.Version{record(c.after), withoutDescription(t, record(c.after))} {
+				_, diff := successor(t, c.after, last, compat.Options{})
+				if slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
+					t.Errorf("an unchanged program has changes:\n%v", diff)
 				}
-				if last := record(c.after); hasConsumers || !strings.Contains(c.name, "revision") { // those releases had no model.Revision
-					_, diff := successor(t, c.after, last, compat.Options{})
-					if slices.ContainsFunc(diff.Changes, func(c runners.PlanChange) bool { return c.Verdict != runners.Kept || c.Partial != "" }) {
-						t.Errorf("an unchanged program has changes:\n%v", diff)
-					}
-				}
-				if c.needsRecord && !hasConsumers {
-					return
-				}
-				_, diff := successor(t, c.after, record(c.before), compat.Options{AllowChangedIO: true})
-				err := diff.Err(c.refusal != "")
-				if (err == nil) != (c.refusal == "") || !strings.Contains(diff.String(), cmp.Or(c.refusal, c.text)) || c.text == "" && strings.Contains(diff.String(), "partial:") {
-					t.Errorf("the error is %v, and the diff:\n%v", err, diff)
-				}
-				if c.refusal == "" {
-					return
-				}
-				next, diff := successor(t, c.after, record(c.before), compat.Options{AllowPartial: []string{"x"}})
-				if diff.Err(false) != nil || !strings.Contains(diff.String(), "partial:") {
-					t.Errorf("with -allow-partial, the diff is:\n%v", diff)
-				}
-				if _, diff = successor(t, c.after, next, compat.Options{}); diff.Err(false) != nil {
-					t.Errorf("the next start needs a flag:\n%v", diff)
-				}
-			})
+			}
+			_, diff := successor(t, c.after, record(c.before), compat.Options{AllowChangedIO: true})
+			err := diff.Err(c.refusal != "")
+			if (err == nil) != (c.refusal == "") || !strings.Contains(diff.String(), cmp.Or(c.refusal, c.text)) || c.text == "" && strings.Contains(diff.String(), "partial:") {
+				t.Errorf("the error is %v, and the diff:\n%v", err, diff)
+			}
+			if c.refusal == "" {
+				return
+			}
+			next, diff := successor(t, c.after, record(c.before), compat.Options{AllowPartial: []string{"x"}})
+			if diff.Err(false) != nil || !strings.Contains(diff.String(), "partial:") {
+				t.Errorf("with -allow-partial, the diff is:\n%v", diff)
+			}
+			if _, diff = successor(t, c.after, next, compat.Options{}); diff.Err(false) != nil {
+				t.Errorf("the next start needs a flag:\n%v", diff)
+			}
+		})
+	}
+}
+
+// withoutDescription returns a record that has only the stages and the locations of v.
+func withoutDescription(t *testing.T, v *versions.Version) *versions.Version {
+	t.Helper()
+	v.Description = nil
+	v, err := versions.Decode(v.Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+func TestAVersionWithoutADescriptionNeedsTheUnchangedProgramOnce(t *testing.T) {
+	sum := func(c rows, name string) { transforms.CombinePerKey(c, transforms.Sum, model.Name(name)) }
+	sums := func(names ...string) program {
+		return func(s, _, _ rows) {
+			for _, name := range names {
+				sum(s, name)
+			}
 		}
+	}
+	sumOfSource := func(i int) program {
+		return func(s, _, _ rows) { sum([]rows{s, transforms.Create(s.Pipeline(), row{})}[i], "x") }
+	}
+	writes := func(_, a, _ rows) { transforms.Write(a, upserts{at: "db"}, model.Name("first")) }
+	for name, c := range map[string]struct {
+		before, after program
+		reason        string
+	}{
+		"added state":   {sums("y"), sums("y", "x"), "it is new"},
+		"removed state": {sums("y", "x"), sums("y"), "its state would be dropped"},
+		"other source":  {sumOfSource(0), sumOfSource(1), "it reads other sources"},
+		"added sink": {writes, func(s, a, b rows) {
+			writes(s, a, b)
+			transforms.Write(a, upserts{at: "topic"}, model.Name("x"))
+		}, "it is new"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			last, _ := successor(t, c.before, nil, compat.Options{})
+			last = withoutDescription(t, last)
+			_, diff := successor(t, c.after, last, compat.Options{})
+			if err := diff.Err(true); err == nil || !strings.Contains(err.Error(), c.reason) || !strings.Contains(err.Error(), "run the unchanged program once") {
+				t.Errorf("the edit gives %v", err)
+			}
+			if _, diff = successor(t, c.after, last, compat.Options{AllowPartial: []string{"x"}}); diff.Err(true) != nil {
+				t.Errorf("with -allow-partial, the diff is:\n%v", diff)
+			}
+
+			described, diff := successor(t, c.before, last, compat.Options{})
+			if err := diff.Err(false); err != nil {
+				t.Fatal(err)
+			}
+			if _, diff = successor(t, c.after, described, compat.Options{}); strings.Contains(diff.String(), "no description") {
+				t.Errorf("the second start gives:\n%v", diff)
+			}
+		})
+	}
+}
+
+func TestAVersionWithoutADescriptionMayLackAHelper(t *testing.T) {
+	writes := func(opts ...model.Option) program {
+		return func(_, a, _ rows) {
+			transforms.Write(transforms.Map(a, func(r row) row { return r }, opts...), upserts{at: "db"}, model.Name("out"))
+		}
+	}
+	last, _ := successor(t, writes(transforms.KeepsKeys()), nil, compat.Options{})
+	next, diff := successor(t, writes(), withoutDescription(t, last), compat.Options{})
+	if err := diff.Err(false); err != nil || len(next.Stages) <= len(last.Stages) {
+		t.Errorf("the error is %v, and the diff:\n%v", err, diff)
 	}
 }
 
@@ -228,11 +287,25 @@ func TestSinkWithAnotherNameGetsNoPendingOutput(t *testing.T) {
 	writes := func(to sink.Sink[row]) program {
 		return func(s, _, _ rows) { transforms.Write(s, to, model.Name("out")) }
 	}
-	last, _ := successor(t, writes(namedUpserts{upserts{at: "billing"}}), nil, compat.Options{})
-	for _, to := range []sink.Sink[row]{namedUpserts{upserts{at: "audit"}}, upserts{at: "audit"}} {
-		_, diff := successor(t, writes(to), last, compat.Options{AllowChangedIO: true})
-		if err := diff.Err(true); err == nil || !strings.Contains(err.Error(), "it was billing, and is now another sink") {
-			t.Errorf("got %v", err)
+	current, _ := successor(t, writes(namedUpserts{upserts{at: "billing"}}), nil, compat.Options{})
+
+	// These are the two stored forms of the name.
+	const named, summarized = `"sinkNames":{"out":"billing"}`, `"consumers":{"out":[{"origins":["Create"],"sinkName":"billing"}]}`
+	record := string(current.Encode())
+	if !strings.Contains(record, named) || regexp.MustCompile(`"(places|destinations|consumers|queries)"`).MatchString(record) {
+		t.Fatalf("the record is %s", record)
+	}
+	former, err := versions.Decode([]byte(strings.Replace(record, named, summarized, 1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, last := range []*versions.Version{current, former} {
+		for _, to := range []sink.Sink[row]{namedUpserts{upserts{at: "audit"}}, upserts{at: "audit"}} {
+			_, diff := successor(t, writes(to), last, compat.Options{AllowChangedIO: true})
+			if err := diff.Err(true); err == nil || !strings.Contains(err.Error(), "it was billing, and is now another sink") {
+				t.Errorf("got %v", err)
+			}
 		}
 	}
 }

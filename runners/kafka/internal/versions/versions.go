@@ -31,21 +31,13 @@ type Version struct {
 	// Topics holds the IDs of the blocks and changelog topics.
 	Topics string  `json:"topics"`
 	Stages []Stage `json:"stages"`
-	// Description is what upgrades compare. It is not part of the fingerprint. Older programs ignore it, and compare Places,
-	// Consumers, Destinations and Queries, so those must still be written.
+	// Description is what upgrades compare. It is not part of the fingerprint, and neither are the next fields.
 	Description compat.Description `json:"description,omitempty"`
-	// Places describes the location of each source and sink, by name.
-	Places map[string]string `json:"places,omitempty"`
-	// Consumers describes the inputs of each consumer, by name. It is not part of the fingerprint, and older programs
-	// do not write it.
-	Consumers map[string][]Input `json:"consumers,omitempty"`
-	// Program identifies the executable and its own arguments. It is not part of the fingerprint. Older programs write
-	// neither this field nor Input.Logic.
+	// SinkNames has the names that sinks have of their own, by the names of their transforms.
+	SinkNames map[string]string `json:"sinkNames,omitempty"`
+	// Program identifies the executable and its own arguments, or is "" if the job has kept no digests.
 	Program string `json:"program,omitempty"`
-	// Destinations describes each mirror, and Queries each part of an SQL statement, by name. They are not part of the
-	// fingerprint, and older programs do not write them.
-	Destinations map[string]Destination `json:"destinations,omitempty"`
-	Queries      blocks.QueryParts      `json:"queries,omitempty"`
+	summaries
 	// Inferred has the schemas that SQL tables have taken from databases. Only the columns of widened tables are part of the
 	// fingerprint. Older programs do not write it.
 	Inferred []resolved.Schema `json:"inferred,omitempty"`
@@ -87,6 +79,9 @@ type Stage struct {
 
 // Encode returns the value of v's record.
 func (v Version) Encode() []byte {
+	if v.Description != nil {
+		v.summaries = summaries{}
+	}
 	switch {
 	case v.Level > 0:
 		v.Format = levelFormat
@@ -111,7 +106,7 @@ func Decode(b []byte) (*Version, error) {
 	case err != nil || v.Format < baseFormat:
 		return nil, errors.New("something other than Millrace has written the record; choose another application name")
 	}
-	return &v, nil
+	return &v, v.deriveSummaries()
 }
 
 // FromJob returns the Version of job, ignoring earlier versions.
@@ -141,23 +136,20 @@ func FromJob(job *blocks.Job) (*Version, error) {
 			fmt.Fprintf(h, "%q %q", s.Table, s.Stored)
 		}
 	}
-	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
+	v.Fingerprint = h.Sum64()
+	v.NamesSinks = true
 	v.neededLevel = levelOf(job.Plan.Pipeline)
 	v.Level = v.neededLevel
-	v.Consumers = consumersOf(job)
-	v.Destinations = destinationsOf(job.Plan.Pipeline)
-	v.Queries = blocks.QueryPartsOf(job.Plan.Pipeline)
-	for _, n := range job.Plan.Pipeline.Nodes() {
-		if description := engine.Describe(n); description != "" {
-			v.Places[n.Name] = description
-		}
-	}
+	v.SinkNames = sinkNamesOf(job.Plan.Pipeline)
 	v.Inferred = record.Schemas
 	v.PlanVersion = record.PlanVersion
 
 	var err error
 	v.Description, err = compat.DescriptionOf(job.Describe())
-	return v, err
+	if err != nil {
+		return nil, err
+	}
+	return v, v.deriveSummaries()
 }
 
 // CompatibilityKey returns a key shared by all pipeline versions that can run alongside the latest version. The key

@@ -59,8 +59,8 @@ func equality(t, u value.Type) func(a, b value.Value) bool {
 	}
 }
 
-// bindImplicit makes r read the implicit columns of t from its stored rows, which are the values of pairs. The rows that
-// an earlier release has stored lack them.
+// bindImplicit makes r read the implicit columns of t from its stored rows, which are the values of pairs. A row lacks
+// them if it was stored before the table had them, until its source emits it again.
 func (r *relation) bindImplicit(t *Table, columns []*expr.Column) {
 	for _, a := range t.Ambiguous {
 		r.columns[columns[a.First]] = r.columns[columns[a.Column]]
@@ -68,7 +68,9 @@ func (r *relation) bindImplicit(t *Table, columns []*expr.Column) {
 		r.columns[columns[a.Second]] = compiledColumn{eval: func(p unsafe.Pointer) value.Value {
 			row := (*Pair)(p).Value
 			if row.Len() <= a.Second {
-				value.Fail("an earlier release has stored a row of %s without column %s; use a new state directory", t.Name, name)
+				value.Fail("a stored row of %s lacks column %s; to read the rows again, run the job without a use of that column, "+
+					"with a new name for the table's source (model.Name) and -allow-dropped-state, which drops the source's position; "+
+					"once the source has caught up, use the column; other consumers of the source receive its rows again too", t.Name, name)
 			}
 			return row.Get(a.Second)
 		}}

@@ -208,6 +208,7 @@ var (
 	UndescribedAddition = newReason("it is new, and the stored job has no description to check an edit against")
 	UndescribedRemoval  = newReason("its state would be dropped, and the stored job has no description to check an edit against")
 	UndescribedRewiring = newReason("it reads other sources, and the stored job has no description to check an edit against")
+	UndescribedQuery    = newReason("its query has changed, and the stored job has no description to check an edit against")
 	RunUnchangedAdvice  = newReason("run the unchanged program once with this version of Millrace, which stores the description, and then deploy the edit; " +
 		"or accept results that may be wrong (-allow-partial %q)")
 

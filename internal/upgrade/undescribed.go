@@ -20,11 +20,17 @@ func (s *Stored) lacksDescriptionOf(job *Job) bool {
 	if s.HasOnlyStages {
 		return true
 	}
+
+	// A savepoint that a program has written has no description either, but no job has run on it.
+	if len(s.Sources) == 0 {
+		return false
+	}
 	hasSQL := slices.ContainsFunc(s.Transforms, describesSQL)
+	hasGraph := slices.ContainsFunc(s.Transforms, func(t Transform) bool { return len(t.From) > 0 })
 	saved := s.byName()
 	return slices.ContainsFunc(job.Nodes, func(n *Node) bool {
 		t := saved[n.Name]
-		lacksGraph := len(t.From) == 0 && len(n.From) > 0
+		lacksGraph := !hasGraph && len(n.From) > 0
 
 		// A query may take over a sink of Go under its name.
 		lacksSQL := !hasSQL && isSQL(n) && describesSQL(n.Transform) && len(n.Outputs) > 0
@@ -110,7 +116,7 @@ func outermostName(transform string) string {
 	return name
 }
 
-// undescribedEdit returns a reason if the user has added n, or has given its name to another transform.
+// undescribedEdit returns a reason if the user has added n, or the record shows that its input has changed.
 func (u *planner) undescribedEdit(n *Node) *Note {
 	saved, isKnown := u.savedTransforms[n.Name]
 	switch {
@@ -118,6 +124,8 @@ func (u *planner) undescribedEdit(n *Node) *Note {
 		return note(UndescribedAddition)
 	case u.evidence.Stages[n].HasOtherSources:
 		return note(UndescribedRewiring)
+	case saved.Family() != "" && n.SQL != nil && !u.hasSameQuery(n) && slices.ContainsFunc(u.job.origins(n), changesRows):
+		return note(UndescribedQuery)
 	case isScoped(n) && len(saved.From) > 0 && u.can.MovesState:
 		// The branches of a union exchange their names when they are swapped.
 		scope := n.Query.Scope

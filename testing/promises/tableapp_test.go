@@ -34,7 +34,7 @@ func TestKafkaRunnerChecksEditsAgainstStoredTopics(t *testing.T) {
 
 			for edit, want := range map[string]string{
 				"-factor=2":     "the functions that feed it now give other rows",
-				"-where=n >= 5": "the SQL that computes its input from a table has been edited",
+				"-where=n >= 5": "run the unchanged program once",
 				"-prefix=other": "its destination was topic out",
 			} {
 				if plan, isAccepted := p.planOfTableApp(edit); isAccepted || !strings.Contains(plan, want) {

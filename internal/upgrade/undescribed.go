@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/lineage"
+	"github.com/millrace/millrace/internal/util/lists"
 )
 
 // This file has the one rule for a record without a full description: the job must have the record's names, and must read
@@ -83,7 +84,21 @@ func (j *Job) isConsumer(n *Node) bool {
 // mayOmit reports whether n may be absent from s although the program is unchanged, because the library adds it.
 func (s *Stored) mayOmit(n *Node) bool {
 	isDerived := slices.ContainsFunc(n.Revisions, func(label string) bool { return strings.HasPrefix(label, plan.DerivedRevision) })
-	return isDerived || n.IsStateless || n.SinkOfStage != "" || s.hasOwnerOfHelper(n)
+	return isDerived || n.MayStartEmpty || n.IsStateless || n.SinkOfStage != "" || s.hasOwnerOfHelper(n)
+}
+
+// provesAddition reports whether only the user can have added n, which s lacks. A new part of an existing table, statement or
+// composite may come from the library, and is left to the other rules, unless it may have renumbered similar parts.
+func (s *Stored) provesAddition(n *Node) bool {
+	names := lists.Map(s.Sources, func(source SavedSource) string { return source.Name })
+	for _, t := range s.Transforms {
+		if t.HasStage || t.HasState {
+			names = append(names, t.Name)
+		}
+	}
+	isPart := slices.ContainsFunc(names, func(name string) bool { return outermostName(name) == outermostName(n.Name) })
+	hasSibling := isScoped(n) && slices.ContainsFunc(names, func(name string) bool { return hasRoleOf(name, n.Query) })
+	return !s.mayOmit(n) && (!isPart || hasSibling)
 }
 
 // refuseEditsWithoutDescription applies the rule. It replaces the remedies of other rules, which rely on a description.
@@ -120,7 +135,7 @@ func outermostName(transform string) string {
 func (u *planner) undescribedEdit(n *Node) *Note {
 	saved, isKnown := u.savedTransforms[n.Name]
 	switch {
-	case !isKnown && (hasStage(n) || n.IsSink) && !u.old.mayOmit(n):
+	case !isKnown && (hasStage(n) || n.IsSink) && u.old.provesAddition(n):
 		return note(UndescribedAddition)
 	case u.evidence.Stages[n].HasOtherSources:
 		return note(UndescribedRewiring)

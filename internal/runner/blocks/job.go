@@ -53,12 +53,8 @@ type Job struct {
 	// Taps holds the taps that the tasks run, by stage; see [BundleResult.Taps].
 	Taps map[int][]*engine.Tap
 
-	pendingCalls      *PendingCalls                // see [Job.WithPendingCalls]
-	queryParts        QueryParts                   // nil unless edited queries are rejected
-	queryLogic        map[string]map[string]string // logIdentity.Logic by stage name; see [Job.RejectEditedQueries]
-	pathConsumers     map[string]string            // the consumer at the end of each path in queryLogic
-	tableReaders      map[string][]string          // logIdentity.Readers by stage name
-	described         func() *upgrade.Job          // a shared result of [Job.Describe]
+	pendingCalls      *PendingCalls       // see [Job.WithPendingCalls]
+	described         func() *upgrade.Job // a shared result of [Job.Describe]
 	siblingSignatures map[*plan.Stage]siblingSignature
 	ports             map[portKey]*exchangePort
 	sideRows          *sidePool
@@ -133,7 +129,7 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 	}
 	for _, n := range p.Nodes() {
 		if needsBarriers(n) {
-			errs = append(errs, fmt.Errorf("%v: %s: the query was planned for the direct runner; add SET plan_version = 2", n.Site, n.Name))
+			errs = append(errs, fmt.Errorf("%v: %s: the query was planned for the direct runner; select this runner with -runner", n.Site, n.Name))
 		}
 	}
 	if len(errs) == 0 {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/examples/spool"
+	"github.com/millrace/millrace/examples/internal/spool"
 	"github.com/millrace/millrace/local"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"

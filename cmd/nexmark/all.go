@@ -8,8 +8,8 @@ import (
 	"slices"
 	"text/tabwriter"
 
+	"github.com/millrace/millrace/internal/nexmark/pipeline"
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/pipeline"
 )
 
 // allQueries is the -query value that selects every query that the runners support.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/nexmark/loop"
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/loop"
 )
 
 // The queries run with a state directory, so the state of each query must be encodable.

@@ -3,8 +3,8 @@
 package main
 
 import (
-	"github.com/millrace/millrace/testing/nexmark/engines"
-	"github.com/millrace/millrace/testing/nexmark/topic"
+	"github.com/millrace/millrace/internal/nexmark/engines"
+	"github.com/millrace/millrace/internal/nexmark/topic"
 )
 
 func init() {

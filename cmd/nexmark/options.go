@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/nexmark/pipeline"
+	"github.com/millrace/millrace/internal/nexmark/topic"
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/pipeline"
-	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // options holds the validated command-line settings.

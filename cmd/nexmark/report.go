@@ -6,8 +6,8 @@ import (
 	"io"
 	"text/tabwriter"
 
+	"github.com/millrace/millrace/internal/nexmark/oracle"
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/oracle"
 )
 
 // The values of report.Oracle.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/nexmark/loop"
+	"github.com/millrace/millrace/internal/nexmark/pipeline"
+	"github.com/millrace/millrace/internal/nexmark/topic"
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/loop"
-	"github.com/millrace/millrace/testing/nexmark/pipeline"
-	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // A Runner computes a query over the configured events.

@@ -22,7 +22,7 @@
 //	Referrals      q21  channel ID of each bid
 //	Visits         q22  path segments of each bid's URL
 //
-// Package testing/nexmark/pipeline implements q1, q5 and q8, benchmarks all queries, and compares their results with
+// Package internal/nexmark/pipeline implements q1, q5 and q8, benchmarks all queries, and compares their results with
 // naive implementations.
 //
 // Leaders is an incremental form of q9: a table that is updated by each higher bid and can be passed to

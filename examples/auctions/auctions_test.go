@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/examples/auctions"
+	"github.com/millrace/millrace/internal/nexmark/pipeline"
 	_ "github.com/millrace/millrace/internal/testutil/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/textio"
@@ -24,7 +25,6 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/pipeline"
 	"github.com/millrace/millrace/transforms"
 )
 

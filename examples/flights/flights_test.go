@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/examples/flights/data"
-	"github.com/millrace/millrace/examples/flights/expect"
-	"github.com/millrace/millrace/examples/flights/report"
+	"github.com/millrace/millrace/examples/flights/internal/expect"
+	"github.com/millrace/millrace/examples/flights/internal/report"
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/local"
 	"github.com/millrace/millrace/model"

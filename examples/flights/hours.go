@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 
-	"github.com/millrace/millrace/examples/flights/report"
+	"github.com/millrace/millrace/examples/flights/internal/report"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"

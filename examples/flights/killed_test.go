@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/examples/flights/report"
+	"github.com/millrace/millrace/examples/flights/internal/report"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/local"

@@ -29,7 +29,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/examples/flights/data"
-	"github.com/millrace/millrace/examples/flights/report"
+	"github.com/millrace/millrace/examples/flights/internal/report"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"os"
 
-	"github.com/millrace/millrace/examples/flights/report"
+	"github.com/millrace/millrace/examples/flights/internal/report"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"

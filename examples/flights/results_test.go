@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/examples/flights/data"
-	"github.com/millrace/millrace/examples/flights/expect"
+	"github.com/millrace/millrace/examples/flights/internal/expect"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/streamtest"

@@ -82,7 +82,7 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		{"io/kafkaio/a.go", m + "/runners/direct", "io/kafkaio/a.go:2:8: io/kafkaio may not import runners/direct"},
 		{"io/kafkaio/a.go", m + "/io/textio", "io/kafkaio/a.go:2:8: io/kafkaio may not import io/textio"},
 		{"io/internal/files/a.go", m + "/io/textio", "io/internal/files/a.go:2:8: io/internal/files may not import io/textio"},
-		{"testing/nexmark/loop/a.go", m + "/transforms", "testing/nexmark/loop/a.go:2:8: testing/nexmark/loop may not import transforms"},
+		{"internal/nexmark/loop/a.go", m + "/transforms", "internal/nexmark/loop/a.go:2:8: internal/nexmark/loop may not import transforms"},
 		{"testing/streamtest/a.go", m, "testing/streamtest/a.go:2:8: testing/streamtest may not import ."},
 		{"a.go", m + "/cmd/millrace", "a.go:2:8: . may not import cmd/millrace"},
 		{"runners/direct/a.go", m + "/stray", "runners/direct/a.go:2:8: runners/direct may not import stray"},

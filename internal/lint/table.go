@@ -174,12 +174,12 @@ var Table = []Layer{
 	// The test oracles share no code with the packages whose results they check.
 	{Packages: []string{"internal/testutil/archivejob"}},
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
-	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
-	{Packages: []string{"examples/auctions"}, Except: []string{"testing/nexmark/oracle"}}, // the benchmark runs these pipelines
-	{Packages: []string{"examples/recipes"}},                                              // testing/runnertest runs these pipelines
-	{Packages: []string{"testing/fnengine"}, Only: []string{}},
-	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
-	{Packages: []string{"testing/..."}, Together: true},
+	{Packages: []string{"internal/nexmark/loop", "internal/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
+	{Packages: []string{"examples/auctions"}, Except: []string{"internal/nexmark/oracle"}}, // the benchmark runs these pipelines
+	{Packages: []string{"examples/recipes"}},                                               // testing/runnertest runs these pipelines
+	{Packages: []string{"internal/testutil/fnengine"}, Only: []string{}},
+	{Packages: []string{"testing/internal/reference"}, Only: []string{"model", "windowing"}},
+	{Packages: []string{"testing/...", "internal/nexmark/...", "internal/testutil/blockengine"}, Together: true},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"internal/util/canonical", "internal/sourcecontract/untyped", "model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
 	{Packages: []string{"internal/cli"}, Only: []string{"internal/util/heapgoal", "internal/state/checkpoint", "internal/resolved", "internal/state/locate", "model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"internal/cli/drivers"}, Only: []string{"internal/resolved", "model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/restart", "runners/direct", "runners/kafka"}},

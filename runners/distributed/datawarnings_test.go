@@ -10,12 +10,12 @@ import (
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/internal/util/datawarning"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 )
 

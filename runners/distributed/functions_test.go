@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
-	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 )
 

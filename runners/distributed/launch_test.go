@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 )
 

@@ -17,10 +17,10 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
-	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/testing/fnengine"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 )
 
 // Without checkpoints, a stage's state stays in worker memory. For each key group, the portable runner stores only a

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/nexmark/engines"
 	"github.com/millrace/millrace/testing/internal/flink"
 	"github.com/millrace/millrace/testing/internal/jvm"
-	"github.com/millrace/millrace/testing/nexmark/engines"
 )
 
 //go:embed java

@@ -50,7 +50,7 @@ func test(t *testing.T, variable string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-count=1", "-overlay=testing/otherengine/testdata/overlay.json"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-count=1", "-overlay=testing/internal/otherengine/testdata/overlay.json"}, args...)...)
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "MILLRACE_TEST_ENGINE="+at, variable)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
+	"github.com/millrace/millrace/internal/testutil/blockengine"
 	"github.com/millrace/millrace/internal/testutil/thorough"
-	"github.com/millrace/millrace/testing/blockengine"
 )
 
 func init() { blockengine.Adopt() }

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
-	"github.com/millrace/millrace/testing/fnengine"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 )
 
 // addressesDialedByWorker starts a worker pool and calls it from the manager address, as a task manager that advertises

@@ -14,7 +14,7 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
-	"github.com/millrace/millrace/testing/fnengine"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 )
 
 func TestFailedBundleReportsItsErrorAndTheWorkerContinues(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
-	"github.com/millrace/millrace/testing/fnengine"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 )
 
 // A process is the function that a test stage calls for each bundle.

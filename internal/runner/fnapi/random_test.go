@@ -16,8 +16,8 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/internal/testutil/thorough"
-	"github.com/millrace/millrace/testing/fnengine"
 )
 
 // statefulSumStage computes a sum for each key. It stores the numbers in bag state, and caches the sum in memory while the cache

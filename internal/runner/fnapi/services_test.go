@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
-	"github.com/millrace/millrace/testing/fnengine"
+	"github.com/millrace/millrace/internal/testutil/fnengine"
 )
 
 func TestLogRecordsNameTransformAndBundle(t *testing.T) {

@@ -24,7 +24,7 @@ func TestUserSiteIsOutsideTheLibrary(t *testing.T) {
 		{lib + "/transforms.TestMap", "map_test.go", false},
 		{lib + "/examples/flights.build", "build.go", false},
 		{lib + "/cmd/nexmark.main", "main.go", false},
-		{lib + "/testing/nexmark/pipeline.q5", "pipeline.go", false},
+		{lib + "/internal/nexmark/pipeline.q5", "pipeline.go", false},
 	} {
 		if got := InLibrary(tt.function, tt.file); got != tt.library {
 			t.Errorf("%s in %s: library is %v, want %v", tt.function, tt.file, got, tt.library)

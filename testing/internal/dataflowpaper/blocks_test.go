@@ -3,8 +3,8 @@ package dataflowpaper
 import (
 	"testing"
 
-	"github.com/millrace/millrace/testing/blockengine"
-	"github.com/millrace/millrace/testing/otherengine"
+	"github.com/millrace/millrace/internal/testutil/blockengine"
+	"github.com/millrace/millrace/testing/internal/otherengine"
 )
 
 func init() {

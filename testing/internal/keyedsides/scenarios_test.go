@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/blockengine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
-	"github.com/millrace/millrace/testing/blockengine"
 	"github.com/millrace/millrace/testing/internal/onkafka"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"

@@ -3,7 +3,7 @@ package scenarios
 import (
 	"testing"
 
-	"github.com/millrace/millrace/testing/blockengine"
+	"github.com/millrace/millrace/internal/testutil/blockengine"
 	"github.com/millrace/millrace/testing/streamtest"
 )
 

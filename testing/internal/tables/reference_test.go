@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/testing/reference"
+	"github.com/millrace/millrace/testing/internal/reference"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"

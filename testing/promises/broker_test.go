@@ -118,8 +118,10 @@ func (b *broker) content() (c content) {
 	admin := kadm.NewClient(cl)
 	ends, err := admin.ListEndOffsets(ctx, "out")
 	b.p.must(err)
+	starts, err := admin.ListStartOffsets(ctx, "out")
+	b.p.must(err)
 	var left int64
-	ends.Each(func(o kadm.ListedOffset) { left += o.Offset })
+	ends.Each(func(o kadm.ListedOffset) { left += o.Offset - starts["out"][o.Partition].Offset })
 	open := map[[2]int64][]record{} // by producer and partition
 	for left > 0 {
 		fetches := cl.PollFetches(ctx)

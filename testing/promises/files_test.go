@@ -73,6 +73,9 @@ func unpack(archive, dir string) error {
 			return err
 		}
 		if h.Typeflag == tar.TypeDir {
+			if err := os.MkdirAll(filepath.Join(dir, h.Name), 0o777); err != nil {
+				return err
+			}
 			continue
 		}
 		content, err := io.ReadAll(r)

@@ -179,7 +179,7 @@ type sqlJob struct {
 // startSQL starts job.sql with one more environment variable.
 func (p place) startSQL(variable string, flags ...string) *sqlJob {
 	// A restart would hide a failure.
-	cmd := p.command(p.program, append(flags, "-progress", "0", "-restart", "none", "-f", "job.sql")...)
+	cmd := p.command(p.program, append(flags, "-progress", "0", "-log-level", "warn", "-restart", "none", "-f", "job.sql")...)
 	cmd.Env = append(cmd.Environ(), variable)
 	p.must(cmd.Start())
 	job := &sqlJob{place: p, process: cmd.Process, exited: make(chan struct{})}

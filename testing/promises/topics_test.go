@@ -103,7 +103,7 @@ func (p place) brokerOf(d dump) *broker {
 	p.must(err)
 	for _, t := range d.Topics {
 		for i, part := range t.Partitions {
-			b.replay(t.Name, int32(i), part)
+			b.replay(t.Name, int32(i), part, d.startOf(t.Name, int32(i), part))
 		}
 	}
 	for group, list := range d.Groups {
@@ -116,8 +116,25 @@ func (p place) brokerOf(d dump) *broker {
 	return b
 }
 
+// startOf returns the start offset of a partition. A consumer's offset can precede the first record, if it is that of a commit
+// marker.
+func (d dump) startOf(topic string, partition int32, part dumpedPartition) int64 {
+	start := part.End
+	if len(part.Records) > 0 {
+		start = part.Records[0].Offset
+	}
+	for _, offsets := range d.Groups {
+		for _, o := range offsets {
+			if o.Topic == topic && o.Partition == partition && o.At > 0 {
+				start = min(start, o.At)
+			}
+		}
+	}
+	return start
+}
+
 // replay writes a partition. It reproduces gaps between offsets with deleted records, commit markers and aborted transactions.
-func (b *broker) replay(topic string, partition int32, part dumpedPartition) {
+func (b *broker) replay(topic string, partition int32, part dumpedPartition, startOffset int64) {
 	ctx, plain, transactional := b.p.Context(), b.client(), b.client(kgo.TransactionalID("replay"))
 	write := func(cl *kgo.Client, records []dumpedRecord) {
 		var all []*kgo.Record
@@ -132,9 +149,13 @@ func (b *broker) replay(topic string, partition int32, part dumpedPartition) {
 		b.p.must(transactional.EndTransaction(ctx, end))
 	}
 	rest := append(slices.Clone(part.Records), dumpedRecord{Offset: part.End})
-	write(plain, make([]dumpedRecord, rest[0].Offset))
+	if startOffset < rest[0].Offset {
+		transact(make([]dumpedRecord, rest[0].Offset-1), kgo.TryAbort)
+	} else {
+		write(plain, make([]dumpedRecord, startOffset))
+	}
 	var start kadm.Offsets
-	start.AddOffset(topic, partition, rest[0].Offset, -1)
+	start.AddOffset(topic, partition, startOffset, -1)
 	deleted, err := kadm.NewClient(plain).DeleteRecords(ctx, start)
 	b.p.must(err)
 	b.p.must(deleted.Error())

@@ -43,6 +43,15 @@
 // input. The 5304bab sample has topic format 1. The e30cf164 sample has format 2, in which the state log refers to
 // snapshots in an object store that the sample includes.
 //
+// The releases have these samples:
+//
+//   - sqljoins*, for each release since eaefd6e8: a script of ./joinapp with every kind of join without windows. The names
+//     say which ran on the Kafka runner (topics), with a small memory budget (spilled), or with an older plan version. The
+//     test restarts each twice, and also checks that no sink is written again.
+//   - cdc, for defe77c6: joins of postgres-cdc tables into database sinks, with the server's data directory. The test is
+//     skipped without PostgreSQL 15.
+//   - The pipelines of ./program, ./kafkaapp and ./tableapp, for defe77c6.
+//
 // Invariant: a sample is never re-recorded or removed. If it cannot be restored, the library has a bug.
 //
 // # Adding a sample
@@ -52,7 +61,8 @@
 //	git worktree add ../../../then COMMIT
 //	go test -run 'Record$/^(keyed|shipped)$' -record ../../../then -version COMMIT
 //
-// For the Kafka runner, use -run 'RecordTopics/^topics$', or ^topics-shipped$. For ./sqlapp, use -run RecordPlan.
+// For the Kafka runner, use -run 'RecordTopics/^topics$', or ^topics-shipped$. For ./sqlapp, use -run RecordPlan. For
+// ./joinapp, use -run 'RecordJoins/^sqljoins(-topics)?$' or -run RecordCDC.
 //
 // For a new kind of state, first add a pipeline to ./program and an entry to the samples list. Recording requires
 // Linux.

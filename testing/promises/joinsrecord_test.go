@@ -107,7 +107,7 @@ func TestRecordJoins(t *testing.T) {
 				t.Skip("it is recorded already")
 			}
 			script := joinScript(s.planVersion, "")
-			
+
 			// The uninterrupted job must pass the same checks as a resumed one.
 			whole := newJoinPlace(t, then, script).startJoins(s)
 			whole.checkSteps(steps)

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
+	"github.com/millrace/millrace/streamsql"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -22,6 +23,8 @@ func TestASavepointOfAReleaseResumes(t *testing.T) {
 	const storyVariable = "MILLRACE_TEST_RELEASE_STORY"
 	stories["lookup"] = story{sumsAfterALookup, sumOf}
 	defer delete(stories, "lookup")
+	stories["sqljoins"] = story{sumsAfterSQLJoins, joinedSumOf}
+	defer delete(stories, "sqljoins")
 	if args := os.Getenv(storyVariable); args != "" {
 		t.Logf("saved to %s", runUntilSavepoint(t, strings.Split(args, "\n"), ""))
 		return
@@ -59,6 +62,43 @@ func sumsAfterALookup(numbers model.PCollection[model.KV[int64, int64]], began m
 		return model.KVOf(n.Key, factor*n.Value)
 	})
 	return sums(products, began)
+}
+
+// joinStride is the distance between the numbers of a digit that [sumsAfterSQLJoins] selects, four in each second.
+const joinStride = perSecond / 4
+
+// sumsAfterSQLJoins adds the digit to each selected number, and sums those by second and digit. Both joins need their stored
+// rows after a restore:
+//
+//   - The stream join finds the digit among the first ten numbers, which are never read again.
+//   - The left join waits for the count of two seconds later, and retracts its results each time that count grows.
+//
+// A sum is complete only if every earlier result has been retracted. A result that is emitted again repeats a line.
+func sumsAfterSQLJoins(numbers model.PCollection[model.KV[int64, int64]], _ model.Timestamp) model.PCollection[string] {
+	type row struct{ Sec, Digit, N int64 }
+	selected := transforms.Filter(numbers, func(n model.KV[int64, int64]) bool { return n.Value%joinStride < 10 })
+	rows := transforms.Map(selected, func(n model.KV[int64, int64]) row { return row{n.Value / perSecond, n.Key, n.Value} })
+	totals := streamsql.Query[row](numbers.Pipeline(), "joins", `
+		SELECT a.sec, a.digit, sum(a.n + b.n)::bigint AS n
+		FROM numbers a
+		JOIN (SELECT digit, n FROM numbers WHERE n < 10) b ON b.digit = a.digit
+		LEFT JOIN (SELECT sec, digit, count(*) AS seen FROM numbers GROUP BY sec, digit) c ON c.sec = a.sec + 2 AND c.digit = a.digit
+		GROUP BY a.sec, a.digit
+		HAVING count(*) = 4 AND min(coalesce(c.seen, 0)) = 4`,
+		streamsql.From("numbers", rows), streamsql.AllowUnboundedState())
+	return transforms.Map(transforms.Changes(totals), func(c transforms.Change[row]) string {
+		if c.Kind != transforms.Insert {
+			return line(c.Old.Sec, c.Old.Digit, c.Old.N) + " is retracted"
+		}
+		return line(c.New.Sec, c.New.Digit, c.New.N)
+	})
+}
+
+func joinedSumOf(second, digit int64) (sum int64) {
+	for n := second*perSecond + digit; n < (second+1)*perSecond; n += joinStride {
+		sum += n + digit
+	}
+	return sum
 }
 
 // runUntilSavepoint runs the story of [testWorkerArgs] past the present, checks all its results, and returns a savepoint.

@@ -14,7 +14,10 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-var cases = flag.Int("cases", 0, "the number of scripts to edit at random, if not the default")
+var (
+	cases     = flag.Int("cases", 0, "the number of scripts to edit at random, if not the default")
+	firstSeed = flag.Int("seed", 0, "the seed of the first of them")
+)
 
 // branchForms are queries with a limit as their parameter. Those of streams have equal names for their state.
 var branchForms = []struct {
@@ -102,7 +105,8 @@ func (s *editedScript) isPartial(line Line) bool {
 
 // After each edit, each branch equals a run from scratch, or the plan has said that it does not.
 func TestRandomEditsOfScripts(t *testing.T) {
-	for seed := range cmp.Or(*cases, thorough.Size(3, 30)) {
+	for i := range cmp.Or(*cases, thorough.Size(3, 30)) {
+		seed := *firstSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomEdits(t, uint64(seed)) })
 	}
 }

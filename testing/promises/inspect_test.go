@@ -36,7 +36,14 @@ func TestEverySampleCanBeInspected(t *testing.T) {
 				p.download()
 			}
 			checkpoints, _ := filepath.Glob(p.path("state/checkpoints/0*"))
-			records := p.inspect(p.path("state"))
+			records := 0
+			dirs, _ := filepath.Glob(p.path("*/state/MILLRACE")) // a sample may have several jobs
+			for _, marker := range dirs {
+				records += p.inspect(filepath.Dir(marker))
+			}
+			if dirs == nil {
+				records = p.inspect(p.path("state"))
+			}
 			for _, path := range checkpoints {
 				if !strings.Contains(filepath.Base(path), ".") { // a name with a dot marks an incomplete checkpoint
 					p.inspect(path)

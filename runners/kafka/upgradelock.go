@@ -70,8 +70,7 @@ func (u *upgrade) checkStillLocked(ctx context.Context) error {
 	return nil
 }
 
-// deleteOldVersions deletes the records of the old state from the plans topic. Workers skip them, but those of earlier
-// releases of Millrace would apply their renames to the new state.
+// deleteOldVersions deletes the records of the old state from the plans topic. Workers would skip them at every start.
 func (u *upgrade) deleteOldVersions(ctx context.Context) error {
 	a, err := connect(ctx, u.runner)
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/testutil/runby"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
-	"github.com/millrace/millrace/testing/internal/runby"
 	"github.com/millrace/millrace/testing/internal/scriptedjob"
 	"github.com/millrace/millrace/testing/internal/variations"
 )

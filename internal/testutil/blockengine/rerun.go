@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/testing/internal/runby"
+	"github.com/millrace/millrace/internal/testutil/runby"
 )
 
 // rerunEnvVar is the variable that marks a subprocess started by Again.

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/millrace/millrace/testing/internal/runby"
+	"github.com/millrace/millrace/internal/testutil/runby"
 )
 
 const runOnKafkaEnvVar = "MILLRACE_TEST_ON_KAFKA"

@@ -8,10 +8,10 @@ import (
 	"context"
 	"os"
 
+	"github.com/millrace/millrace/internal/testutil/runby"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
-	"github.com/millrace/millrace/testing/internal/runby"
 )
 
 // Adopt makes streamtest use the portable runner, if one is configured. Call it from an init function.

@@ -1,8 +1,8 @@
 package streamtest
 
 import (
+	"github.com/millrace/millrace/internal/testutil/runby"
 	"github.com/millrace/millrace/testing/internal/onkafka"
-	"github.com/millrace/millrace/testing/internal/runby"
 )
 
 // overlay.json adds this file to package streamtest, so that go test -overlay runs any package's scenarios on the Kafka

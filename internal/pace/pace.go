@@ -37,14 +37,22 @@ func (k Kinds) String() string {
 
 // Dependence returns the circumstances on which the final results of n depend, for input that is not late. It does not
 // include those of upstream transforms, or of a user's function. It does include a side input that the function reads.
-func Dependence(n *model.Node) (k Kinds) {
+func Dependence(n *model.Node) Kinds { return dependence(n, true) }
+
+// DependenceWithoutSides is like [Dependence], if no side input of n changes.
+func DependenceWithoutSides(n *model.Node) Kinds { return dependence(n, false) }
+
+func dependence(n *model.Node, sidesChange bool) (k Kinds) {
 	for _, r := range rules {
-		if r.matches(n) {
+		if r.matches(n) && (sidesChange || !r.needsChangingSide) {
 			k |= r.kinds
 		}
 	}
 	return k
 }
+
+// MayChange reports whether main elements can read a side input before it has its final contents.
+func MayChange(side *model.Collection) bool { return firesEarly(side.Windowing.Strategy.Trigger) }
 
 // OnlyTies reports whether n depends on the [Order] only among elements with equal timestamps.
 func OnlyTies(n *model.Node) bool {

@@ -15,13 +15,15 @@ type rule struct {
 	kinds    Kinds
 	onlyTies bool
 	matches  func(*model.Node) bool
+
+	needsChangingSide bool
 }
 
 var rules = []rule{
 	{subject: "early panes", kinds: Pace | Order | Clock, matches: keepsEarlyPanes},
 	{subject: "a trigger that finishes early", kinds: Pace | Order | Clock, matches: finishesEarly},
 	{subject: "a changelog", kinds: Pace | Order | Clock, matches: logsIntermediateResults},
-	{subject: "a side input that changes", kinds: Pace | Order | Clock, matches: readsChangingSide},
+	{subject: "a side input that changes", kinds: Pace | Order | Clock, matches: readsChangingSide, needsChangingSide: true},
 	{subject: "windows over a table", kinds: Pace | Order, matches: func(n *model.Node) bool { return n.Traits.WindowsTable }},
 	named(Pace|Order, "DeduplicateByProcessingTime"),
 	named(Pace|Order, "GroupIntoBatches"),
@@ -90,9 +92,7 @@ func logsIntermediateResults(n *model.Node) bool {
 
 // readsChangingSide matches a transform whose elements do not wait for the final contents of a side input.
 func readsChangingSide(n *model.Node) bool {
-	return n.Traits.LooksUp && slices.ContainsFunc(n.Inputs[1:], func(side *model.Collection) bool {
-		return firesEarly(side.Windowing.Strategy.Trigger)
-	})
+	return n.Traits.LooksUp && slices.ContainsFunc(n.Inputs[1:], MayChange)
 }
 
 // firesEarly reports whether t may fire before the end of its window, as a user's own trigger is assumed to. It uses

@@ -65,8 +65,12 @@ type Input struct {
 	Columns []string
 	// Convert returns a pointer to the element for a pointer to a value.
 	Convert func(ctx context.Context, value any, deletes bool) (any, error)
-	// Load replaces Convert if each element has all rows of the table. It receives all changes so far.
-	Load func(ctx context.Context, changes []Record) (any, error)
+	// Lookup is a pointer that identifies the connector in [FetchOf], if the values are the rows of a table that it queries.
+	// The connector then keeps running. Load replaces Convert, and returns a pointer to the rows after all changes so far.
+	Lookup any
+	Load   func(ctx context.Context, changes []Record) (any, error)
+	// AllRowsType, if not nil, is a second type of values for Load. Such a value replaces all rows.
+	AllRowsType reflect.Type
 	// JSONLines replaces Convert for a table of files. It returns a source of the same elements from JSON lines.
 	JSONLines func() FileSource
 	// IsTable is set if the values are rows that can be deleted, and whose order must be kept.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -34,6 +35,8 @@ type LookupOptions struct {
 // The version that an element sees depends on processing time. The side input is unbounded, so the job does not end
 // by itself; in a batch job, apply [transforms.AsMap] to [Read] instead. A failed load or a duplicate key fails the
 // job.
+//
+// A test with streamtest.RunJob replaces the table by its name, and adds rows of type T.
 //
 // State: all rows, in memory and in checkpoints. A load saves only the rows that have changed.
 func Lookup[K comparable, T any](p *model.Pipeline, db *sql.DB, key func(T) K, opts LookupOptions, transformOpts ...model.Option) transforms.Side[map[K]T] {
@@ -93,13 +96,33 @@ func (s *lookupSource[K, T]) Open(_ context.Context, split source.Split) (source
 	return &lookupReader[K, T]{source: s, split: split, now: model.MinTimestamp, nextRefresh: model.MinTimestamp}, nil
 }
 
+func (s *lookupSource[K, T]) maxRows() int { return cmp.Or(s.opts.MaxRows, 100_000) }
+
+func (s *lookupSource[K, T]) checkRowCount(count int) error {
+	if count > s.maxRows() {
+		return fmt.Errorf("the lookup table has more than %d rows; %s", s.maxRows(), s.tooManyRows)
+	}
+	return nil
+}
+
+// load returns the current rows of the table.
+func (s *lookupSource[K, T]) load(ctx context.Context) (rows map[K]T, err error) {
+	if fetch := scripted.FetchOf(ctx, s); fetch != nil {
+		return s.loadScripted(ctx, fetch)
+	}
+	err = s.run(ctx, func(ctx context.Context) (err error) {
+		rows, err = s.loadRows(ctx)
+		return err
+	})
+	return rows, err
+}
+
 func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 	r, err := inspectRelation(ctx, s.db, s.table, s.query, s.row)
 	if err != nil {
 		return nil, err
 	}
-	limit := cmp.Or(s.opts.MaxRows, 100_000)
-	rows, err := queryAfterMigrations(ctx, s.db, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, min(limit, 1<<30)+1))
+	rows, err := queryAfterMigrations(ctx, s.db, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, min(s.maxRows(), 1<<30)+1))
 	if err != nil {
 		return nil, err
 	}
@@ -107,8 +130,8 @@ func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 	var row, zero T
 	byKey, destinations := map[K]T{}, r.scanDestinations(&row)
 	for rows.Next() {
-		if len(byKey) == limit {
-			return nil, fmt.Errorf("the lookup table has more than %d rows; %s", limit, s.tooManyRows)
+		if err := s.checkRowCount(len(byKey) + 1); err != nil {
+			return nil, err
 		}
 		row = zero
 		if err := rows.Scan(destinations...); err != nil {
@@ -138,11 +161,7 @@ func (r *lookupReader[K, T]) Read(ctx context.Context, limit int, emit func(*map
 		r.justLoaded, r.nextRefresh = false, r.now.Add(cmp.Or(r.source.opts.Every, time.Minute))
 	}
 	if r.now >= r.nextRefresh && limit > 0 {
-		var rows map[K]T
-		err := r.source.run(ctx, func(ctx context.Context) (err error) {
-			rows, err = r.source.loadRows(ctx)
-			return err
-		})
+		rows, err := r.source.load(ctx)
 		if err != nil {
 			return source.Status{}, err
 		}

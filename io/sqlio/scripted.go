@@ -1,6 +1,9 @@
 package sqlio
 
 import (
+	"context"
+	"fmt"
+	"maps"
 	"reflect"
 
 	"github.com/millrace/millrace/internal/scripted"
@@ -32,7 +35,51 @@ func (d *database) scriptedOutput() (scripted.Output, error) {
 	return out, nil
 }
 
-// ScriptedInputs implements [scripted.InputSource]. A test adds each load as one map.
+// ScriptedInputs implements [scripted.InputSource]. A test adds single rows, or all rows as one map.
 func (s *lookupSource[K, T]) ScriptedInputs() []scripted.Input {
-	return []scripted.Input{{Name: s.table, Type: reflect.TypeOf(map[K]T(nil)), FollowsClock: true}}
+	return []scripted.Input{{
+		Name:         s.table,
+		Type:         reflect.TypeFor[T](),
+		AllRowsType:  reflect.TypeFor[map[K]T](),
+		Lookup:       s,
+		Load:         s.applyChanges,
+		IsTable:      true,
+		FollowsClock: true,
+	}}
+}
+
+// applyChanges implements [scripted.Input.Load].
+func (s *lookupSource[K, T]) applyChanges(_ context.Context, changes []scripted.Record) (any, error) {
+	rows := map[K]T{}
+	for i, c := range changes {
+		all, hasAllRows := c.Element.(*map[K]T)
+		row, _ := c.Element.(*T)
+		switch {
+		case hasAllRows && c.Deletes:
+			for key := range *all {
+				delete(rows, key)
+			}
+		case hasAllRows:
+			clear(rows)
+			maps.Copy(rows, *all)
+		case c.Deletes:
+			delete(rows, s.key(i, *row))
+		default:
+			rows[s.key(i, *row)] = *row
+		}
+	}
+	return &rows, nil
+}
+
+// loadScripted is like loadRows, for a table that a test has replaced.
+func (s *lookupSource[K, T]) loadScripted(ctx context.Context, fetch scripted.Fetch) (map[K]T, error) {
+	fetched, err := fetch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rows := *fetched.(*map[K]T)
+	if err := s.checkRowCount(len(rows)); err != nil {
+		return nil, fmt.Errorf("sqlio: %v: %w", s.sourceInput, err)
+	}
+	return rows, nil
 }

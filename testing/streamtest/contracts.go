@@ -2,6 +2,8 @@ package streamtest
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/internal/contracts"
 	"github.com/millrace/millrace/testing/internal/scriptedjob"
+	"github.com/millrace/millrace/testing/internal/variations"
 )
 
 // CheckContracts fails the test if user code breaks a contract of the model. Such code may pass other tests, and still give
@@ -25,20 +28,63 @@ import (
 // As on a cluster, a transform receives decoded copies after a shuffle. For the last two checks, the functions are called again
 // after the job; metrics omit those calls. A function without a context then sees other dates in time.Now.
 //
+// To check a combiner or another stateful transform of a table, the whole job is repeated. [Run] cannot do so if a source is
+// not local, or a function receives a context. The test then fails, unless it has [CheckVariations] or [AssumeDeterministic].
+//
 // Only the first 10,000 elements of each input and output are checked. The option cannot be combined with [RunBy].
 func CheckContracts() Option { return func(o *options) { o.watchContracts = watchContracts } }
 
-// watchContracts returns the context for the job, and the function to call after it.
-func watchContracts(t testing.TB, p *model.Pipeline) (context.Context, func()) {
-	checker := contracts.NewChecker()
-	return engine.WithInterceptor(t.Context(), checker), func() {
-		t.Helper()
+// AssumeDeterministic accepts that [CheckContracts] cannot repeat the job to check the named transforms.
+func AssumeDeterministic(names ...string) Option {
+	return func(o *options) { o.assumedDeterministic = append(o.assumedDeterministic, names...) }
+}
 
-		// A repetition runs on a simulated clock, which must not meet the connections of this run.
-		if !reportViolations(t, checker, p) && hasRetractions(p) && !slices.ContainsFunc(p.Nodes(), contracts.MayUseNetwork) {
-			report(t, repeatScripts(t, p, nil, checkTables))
+// watchContracts returns the context for the job, and the function to call after it.
+func watchContracts(o *options, t testing.TB, p *model.Pipeline) (context.Context, func(jobErr error)) {
+	checker := contracts.NewChecker()
+	return engine.WithInterceptor(t.Context(), checker), func(jobErr error) {
+		t.Helper()
+		if reportViolations(t, checker, p) {
+			return
+		}
+		err := o.checkTables(p, func() error {
+			// A repetition runs on a simulated clock, which must not meet the connections of this run.
+			if i := slices.IndexFunc(p.Nodes(), contracts.MayUseNetwork); i >= 0 {
+				n := p.Nodes()[i]
+				return fmt.Errorf("%w: %s at %v receives a context, and may call a service", errNotRepeated, contracts.NameOf(p, n), n.Site)
+			}
+			return repeatScripts(t, p, nil, repeatTables)
+		})
+		if jobErr == nil || !errors.Is(err, errNotChecked) { // the job's own error explains the omission
+			report(t, err)
 		}
 	}
+}
+
+var (
+	errNotRepeated = errors.New("the job is not repeated")
+	errNotChecked  = errors.New("not checked for determinism")
+)
+
+// checkTables repeats a job that has tables. If that is impossible, it requires consent for the functions that remain unchecked.
+func (o *options) checkTables(p *model.Pipeline, repeat func() error) error {
+	unchecked := slices.DeleteFunc(slices.Clone(p.Nodes()), func(n *model.Node) bool { return !contracts.NeedsRepetition(n) })
+	if err := contracts.CheckNames(p, "AssumeDeterministic", o.assumedDeterministic, unchecked); err != nil || !hasRetractions(p) {
+		return err
+	}
+	err := repeat()
+	if !errors.Is(err, errNotRepeated) && !errors.Is(err, variations.ErrBaseline) {
+		return err
+	}
+
+	// CheckVariations makes the same comparison, or fails.
+	i := slices.IndexFunc(unchecked, func(n *model.Node) bool { return !contracts.IsNamed(p, n, o.assumedDeterministic...) })
+	if i < 0 || o.varyScripts != nil {
+		return nil
+	}
+	name := contracts.NameOf(p, unchecked[i])
+	return fmt.Errorf("%v: %s: %w; if the job needs no server, add the option CheckVariations(); to accept this, add AssumeDeterministic(%q)\n%v",
+		unchecked[i].Site, name, errNotChecked, name, err)
 }
 
 func reportViolations(t testing.TB, checker *contracts.Checker, p *model.Pipeline) (found bool) {

@@ -37,8 +37,8 @@ import (
 // except within [Job.WantError]. A connector that is not replaced is an error, unless it uses only local files or memory.
 //
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
-// sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations] and
-// [CheckContracts].
+// sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations],
+// [CheckContracts] and [AssumeDeterministic].
 func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), opts ...Option) {
 	t.Helper()
 	o := optionsOf(opts)
@@ -69,8 +69,8 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	if j.played.Version.Build == nil { // the script expects every start to fail
 		return
 	}
-	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) && hasRetractions(running.Pipeline()) {
-		report(t, checkTables(t, j.played))
+	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) {
+		report(t, o.checkTables(running.Pipeline(), func() error { return repeatTables(t, j.played) }))
 	}
 	if o.varyScripts != nil {
 		report(t, variations.Check(t, j.played))
@@ -253,8 +253,12 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 		}
 	}
 	if j.caught == nil || s.Kind == scriptedjob.Elapse {
-		s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.Steps)+1, text)
-		j.played.Steps = append(j.played.Steps, s)
+		s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.InitialRows)+len(j.played.Steps)+1, text)
+		if j.running.PrecedesFirstLoad(s) {
+			j.played.InitialRows = append(j.played.InitialRows, s)
+		} else {
+			j.played.Steps = append(j.played.Steps, s)
+		}
 	}
 	j.do(s)
 }

@@ -22,6 +22,10 @@ type Source[T any] struct{ input jobInput }
 //
 // T is the type of the source's elements, or of the rows of a captured table. For a SQL table, it is a struct with fields for
 // some of the columns, or string for JSON objects.
+//
+// For a lookup, only the table is replaced, and the connector loads it on the job's clock. Add the initial rows before the
+// records that look them up, and before any other kind of step. A later change is visible after the next load or restart.
+// For sqlio.Lookup, T is the type of a row, or that of the side input's map, in which case each value replaces all rows.
 func ReplaceSource[T any](j *Job, name string) *Source[T] {
 	j.t.Helper()
 	return &Source[T]{j.replaceSource(name, reflect.TypeFor[T](), 1)}
@@ -126,7 +130,11 @@ func (j *Job) replaceSource(name string, t reflect.Type, partitions int) jobInpu
 // add takes a slice of any type.
 func (in jobInput) add(at time.Time, values any, deletes bool) {
 	in.job.t.Helper()
-	for _, v := range reflect.ValueOf(values).Seq2() {
+
+	// The loop uses no iterator, whose frames would hide the caller's line.
+	all := reflect.ValueOf(values)
+	for i := range all.Len() {
+		v := all.Index(i)
 		record := &scripted.Record{Time: model.TimestampOf(at), Element: scriptedjob.Clone(v.Addr().Interface()), Deletes: deletes}
 		in.append(0, formatValue(v.Interface()), record)
 	}

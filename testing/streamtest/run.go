@@ -29,9 +29,10 @@ type options struct {
 	start            time.Time
 	serverColumns    map[string]string
 	// The checks are functions, so that a test without their options does not link them.
-	watchContracts func(testing.TB, *model.Pipeline) (_ context.Context, finish func())
-	varyScripts    func(testing.TB, *model.Pipeline) error
-	mayVary        []string
+	watchContracts       func(*options, testing.TB, *model.Pipeline) (_ context.Context, finish func(jobErr error))
+	varyScripts          func(testing.TB, *model.Pipeline) error
+	mayVary              []string
+	assumedDeterministic []string
 }
 
 func optionsOf(opts []Option) (o options) {
@@ -106,12 +107,12 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	for _, m := range p.Metrics() {
 		m.Reset()
 	}
-	ctx, finishContracts := t.Context(), func() {}
+	ctx, finishContracts := t.Context(), func(error) {}
 	if o.watchContracts != nil {
-		ctx, finishContracts = o.watchContracts(t, p)
+		ctx, finishContracts = o.watchContracts(&o, t, p)
 	}
 	err := o.execute(ctx, t, p, out)
-	finishContracts()
+	finishContracts(err)
 	if err == nil || !errors.Is(difference, variations.ErrBaseline) { // a difference may explain the job's error
 		report(t, difference)
 	}

@@ -1,7 +1,6 @@
 package streamtest
 
 import (
-	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -23,8 +22,14 @@ import (
 //   - with several tasks per stage
 //
 // The test fails if the final results differ. The failure names the first transform that differs, its line, a key, the
-// smallest such variation and the usual cause. Late input is omitted, and so are the results that depend on the pace by
-// definition, which docs/concepts/pace.md lists. The arguments name further transforms whose results are meant to differ.
+// smallest such variation and the usual cause. Late input is omitted.
+//
+// Some results differ by definition, as docs/concepts/pace.md lists. The transforms downstream are compared in each variation
+// in which their input is the same, and a side input that does not change exempts nothing. If the script changes the table of
+// a lookup, the variations also run with a constant table. The test fails if one of the user's functions could not be compared
+// in any variation of a kind that applies to it.
+//
+// The arguments name transforms whose results may differ. They also accept that the functions downstream are not checked.
 //
 // Each repetition calls the pipeline's functions again, except for sinks, ForEach and Print, and ends all sources at its end.
 // It uses the last version of a [Job], without the script's own crashes and assertions.
@@ -42,13 +47,10 @@ func report(t testing.TB, err error) {
 	}
 }
 
-// checkTables is the part of CheckContracts that compares runs. It skips a job that cannot be repeated.
-func checkTables(t testing.TB, s variations.Script) error {
+// repeatTables is the part of CheckContracts that compares runs.
+func repeatTables(t testing.TB, s variations.Script) error {
 	s.Version.ReadsBoundedSources = false
-	if err := variations.CheckTables(t, s); !errors.Is(err, variations.ErrBaseline) {
-		return err
-	}
-	return nil
+	return variations.CheckTables(t, s)
 }
 
 // repeatScripts passes the scripts of a pipeline to a check. The pipeline keeps its captures and metrics.

@@ -17,8 +17,9 @@ import (
 func reload(p *model.Pipeline, t *script.Table, name string) model.PCollection[[]value.Row] {
 	o := sqlio.LookupOptions{Table: t.Text("table", t.Name), Every: t.Duration("lookup_every"), MaxRows: t.Int("lookup_max_rows", 0)}
 	db := open(t)
-	loads := transforms.Read(p, checked(sqlio.TextLookupSource(db, o, service.Names(t)), t, db), model.Name(name))
-	scripted.DescribeInput(loads.Collection(), scriptedLoads(t))
+	lookup := sqlio.TextLookupSource(db, o, service.Names(t))
+	loads := transforms.Read(p, checked(lookup, t, db), model.Name(name))
+	scripted.DescribeInput(loads.Collection(), scriptedLoads(t, lookup))
 	shown := t.Key
 	if shown == nil {
 		shown = []int{0}

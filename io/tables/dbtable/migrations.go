@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/resolved"
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
@@ -61,7 +62,7 @@ func (s *checkedSource[T]) Open(ctx context.Context, split source.Split) (source
 	switch {
 	case err != nil:
 		return failedReader[T]{split, err}, nil
-	case s.catalog == nil:
+	case s.catalog == nil || scripted.FetchOf(ctx, s.Source) != nil: // a replaced table has no catalog
 		return r, nil
 	}
 	return &checkedReader[T]{r, s}, nil

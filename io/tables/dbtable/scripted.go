@@ -12,9 +12,10 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// scriptedLoads lets a test supply the rows of a lookup table.
-func scriptedLoads(t *script.Table) scripted.Input {
+// scriptedLoads lets a test supply the rows that a lookup loads.
+func scriptedLoads(t *script.Table, lookup any) scripted.Input {
 	in := service.ScriptedInput(t)
+	in.Lookup = lookup
 	in.IsTable = true
 	in.FollowsClock = true
 	in.Load = func(ctx context.Context, changes []scripted.Record) (any, error) {

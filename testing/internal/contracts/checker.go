@@ -48,7 +48,7 @@ func (c *Checker) WrapInput(op *engine.Op, _ int, emit any) any {
 	c.addNode(op.Node)
 	next := reflect.ValueOf(emit)
 	isTyped := next.Type().In(1).Kind() == reflect.Pointer
-	if !isTyped || op.Node.Class == model.Fused && !hasUserFunction(op.Node) && !op.Node.Traits.ExposesMeta {
+	if !isTyped || op.Node.Class == model.Fused && !HasUserFunction(op.Node) && !op.Node.Traits.ExposesMeta {
 		return emit
 	}
 
@@ -93,7 +93,7 @@ func (c *Checker) shuffle(n *model.Node, meta *model.Meta, sent snapshot, elemen
 	if !areEqual(element, received) {
 		c.report(n, "an element changes when it is encoded: %s becomes %s; make MarshalBinary and UnmarshalBinary keep every field, or give the type an Equal method if the difference does not matter", format(element), format(received))
 	}
-	if hasUserFunction(n) || n.Traits.LooksUp || n.Traits.AwaitsWindows {
+	if HasUserFunction(n) || n.Traits.LooksUp || n.Traits.AwaitsWindows {
 		c.watch(n, modifiedShuffled, received)
 	}
 	if !meta.Pane.Retraction && userCombinerOf(n) != nil {
@@ -106,7 +106,7 @@ func (c *Checker) shuffle(n *model.Node, meta *model.Meta, sent snapshot, elemen
 
 // WatchOutput implements [engine.Interceptor].
 func (c *Checker) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
-	if op.Node.Class == model.Source || !hasUserFunction(op.Node) && !op.Node.Traits.LooksUp {
+	if op.Node.Class == model.Source || !HasUserFunction(op.Node) && !op.Node.Traits.LooksUp {
 		return nil
 	}
 	c.addNode(op.Node)
@@ -133,7 +133,7 @@ func (c *Checker) Finish(ctx context.Context, p *model.Pipeline, atAnotherTime f
 		c.checkCombiner(n)
 		c.checkDeterministic(ctx, n, atAnotherTime)
 		if v := c.violations[n]; v != "" {
-			violations = append(violations, fmt.Sprintf("%v: %s: %s", n.Site, n.Name, v))
+			violations = append(violations, fmt.Sprintf("%v: %s: %s", n.Site, NameOf(p, n), v))
 		}
 	}
 	return violations

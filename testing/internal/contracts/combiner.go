@@ -19,7 +19,7 @@ const maxCombinedValues = 24
 type combiner struct{ empty, add, merge, result reflect.Value }
 
 func userCombinerOf(n *model.Node) *combiner {
-	if !n.Traits.AwaitsWindows || !hasUserFunction(n) {
+	if !n.Traits.AwaitsWindows || !HasUserFunction(n) {
 		return nil
 	}
 	for _, fn := range plan.FunctionsOf(n) {

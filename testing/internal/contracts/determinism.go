@@ -47,7 +47,18 @@ func mustBeDeterministic(n *model.Node) bool {
 		return ok
 	})
 	passesRetractions := n.Inputs[0].Windowing.Retractions && len(n.Outputs) > 0 && n.Outputs[0].Windowing.Retractions
-	return passesRetractions && hasUserFunction(n) && !n.Traits.CallsService && !n.Traits.Retimes && !isBuffering
+	return passesRetractions && HasUserFunction(n) && !n.Traits.CallsService && !n.Traits.Retimes && !isBuffering
+}
+
+// RetractsResults reports whether n computes a table from rows or retractions, and must therefore be deterministic.
+func RetractsResults(n *model.Node) bool {
+	retracts := func(c *model.Collection) bool { return c.Windowing.TakenBack != nil }
+	return (n.Traits.KeepsTable || slices.ContainsFunc(n.Inputs, retracts)) && slices.ContainsFunc(n.Outputs, retracts)
+}
+
+// NeedsRepetition reports whether only a repetition of the whole job can show that the user's code in n is deterministic.
+func NeedsRepetition(n *model.Node) bool {
+	return RetractsResults(n) && HasUserFunction(n) && !(n.Class == model.Fused && mustBeDeterministic(n))
 }
 
 func (c *Checker) beginCall(op *engine.Op, meta *model.Meta, input snapshot, element reflect.Value) {
@@ -89,7 +100,7 @@ func (c *Checker) checkDeterministic(ctx context.Context, n *model.Node, atAnoth
 
 // MayUseNetwork reports whether the user's code in n is of a kind that calls services.
 func MayUseNetwork(n *model.Node) bool {
-	return n.Traits.CallsService || hasUserFunction(n) && userCombinerOf(n) == nil && slices.ContainsFunc(plan.FunctionsOf(n), mayBlock)
+	return n.Traits.CallsService || HasUserFunction(n) && userCombinerOf(n) == nil && slices.ContainsFunc(plan.FunctionsOf(n), mayBlock)
 }
 
 // mayBlock reports whether a function or DoFn receives a context. It may then use the network, which a simulated clock does not

@@ -18,7 +18,8 @@ func isLibrary(name string) bool {
 	return libraryPackage.MatchString(name) && !strings.Contains(name+".", "_test.")
 }
 
-func hasUserFunction(n *model.Node) bool {
+// HasUserFunction reports whether n calls code of the user.
+func HasUserFunction(n *model.Node) bool {
 	return slices.ContainsFunc(plan.FunctionsOf(n), func(fn any) bool { return isUserCode(reflect.ValueOf(fn)) })
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/scripted"
@@ -108,8 +109,6 @@ func (in *input) elementsOf(ctx context.Context, file *fileDecoder, p *scripted.
 	case err != nil:
 	case d.JSONLines != nil:
 		return file.decode(ctx, d.JSONLines(), p, []byte(*element.(*string)))
-	case d.Load != nil:
-		element, err = in.load(ctx, p.Records[:offset+1])
 	case d.Convert != nil:
 		element, err = d.Convert(ctx, element, record.Deletes)
 	}
@@ -124,13 +123,13 @@ func (in *input) valueOf(r *scripted.Record) (any, error) {
 	switch {
 	case r.Element != nil && in.columns != nil:
 		return toObject(r.Element, in.columns)
-	case r.Element == nil || reflect.TypeOf(r.Element).Elem() != in.valueType:
+	case r.Element == nil || !slices.Contains([]reflect.Type{in.valueType, in.description.AllRowsType}, reflect.TypeOf(r.Element).Elem()):
 		return nil, fmt.Errorf("the source %q has an unread value of another version's type; stop that version instead of crashing it, or send raw records", in.declaration.Name)
 	}
 	return Clone(r.Element), nil
 }
 
-// load returns the element for the rows that the records have added and not deleted.
+// load returns the rows that the records have added and not deleted.
 func (in *input) load(ctx context.Context, records []*scripted.Record) (any, error) {
 	var changes []scripted.Record
 	for _, r := range records {

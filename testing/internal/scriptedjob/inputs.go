@@ -138,6 +138,8 @@ func (in *input) checkDeclaration(d SourceDeclaration) error {
 		return fmt.Errorf("%v has already replaced it as %q", in.declaration.Site, in.declaration.Name)
 	case d.Type != nil && in.policy != nil && !in.policy.appliesTo(in.node.Outputs[0].Type):
 		return errors.New("its event times are assigned before its elements are converted; send raw records with ReplaceRawSource")
+	case d.Type != nil && d.Type == in.description.AllRowsType:
+		return nil
 	case d.Type != nil:
 		return in.checkType(d.Type)
 	case !hasMessages && !(hasFiles && files.ScriptedFiles().IsText):

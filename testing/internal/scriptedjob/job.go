@@ -65,6 +65,8 @@ type Job struct {
 	destinations map[string]*Destination          // by the declared name, or else the transform's
 	readings     map[*scripted.Record]Reading
 	raised       map[string]model.Timestamp // by the declared name
+	// mayLoad has the declared names of the lookups whose initial rows are complete.
+	mayLoad map[string]bool
 
 	version Version
 	process *process // the latest one, which may have exited
@@ -85,6 +87,7 @@ func New(t testing.TB, config Config) (*Job, error) {
 		destinations: map[string]*Destination{},
 		readings:     map[*scripted.Record]Reading{},
 		raised:       map[string]model.Timestamp{},
+		mayLoad:      map[string]bool{},
 	}, nil
 }
 
@@ -211,11 +214,14 @@ func (j *Job) Do(s Step) error {
 
 func (j *Job) do(s Step) (err error) {
 	j.lastStep = j.elapsed
+	if j.IsRunning() {
+		err = j.process.loadBefore(s)
+	}
 	j.changeInput(s)
 	until := j.elapsed + s.Duration
 	defer j.advanceTo(until) // time also passes for a job that is down
 	if !j.IsRunning() {
-		return nil
+		return err
 	}
 
 	p := j.process

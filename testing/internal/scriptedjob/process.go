@@ -52,7 +52,7 @@ func (p *process) start(options direct.Checkpoints) error {
 		runner.Checkpoints = options
 		runner.Checkpoints.Dir = "/state"
 	}
-	ctx := engine.WithInterceptor(env.WithDriver(context.Background(), p), p)
+	ctx := engine.WithInterceptor(env.WithDriver(p.withFetches(context.Background()), p), p)
 
 	p.until = p.job.elapsed
 	p.job.lastCheckpoint = p.job.elapsed

@@ -21,7 +21,7 @@ type replacedSource struct {
 	inputs      []*input
 	original    engine.SourceSpec
 	description string
-	feed        *scripted.Feed // nil for a local source that is not replaced
+	feed        *scripted.Feed // nil for a lookup, and for a local source that is not replaced
 	// converted is nil if the program's own source is read.
 	converted source.Source[reflect.Value]
 }
@@ -30,6 +30,11 @@ func (p *process) newSource(inputs []*input) *replacedSource {
 	first := inputs[0]
 	s := &replacedSource{process: p, inputs: inputs, original: first.node.Spec.(engine.SourceSpec), description: engine.Describe(first.node)}
 	if !first.isReplaced() {
+		return s
+	}
+
+	if first.isLookup() {
+		s.converted = lookupSource{s}
 		return s
 	}
 
@@ -136,8 +141,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 		return status, err
 	}
 
-	// Polls become rarer while time passes, so that a month takes few more of them than a minute.
-	pause := max(scripted.PollInterval, (r.job.elapsed-r.job.lastStep)/20)
+	pause := r.job.pollInterval()
 	if r.job.isInBacklog && !r.hasRecords() {
 		return source.Status{ResumeAfter: pause}, nil
 	}
@@ -146,6 +150,11 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 		status.ResumeAfter = pause
 	}
 	return status, err
+}
+
+// pollInterval grows while time passes, so that a month takes few more polls than a minute.
+func (j *Job) pollInterval() time.Duration {
+	return max(scripted.PollInterval, (j.elapsed-j.lastStep)/20)
 }
 
 func (r *reader) readRecord(ctx context.Context, emit func(*reflect.Value, model.Timestamp)) (source.Status, error) {

@@ -17,7 +17,9 @@ func (j *Job) Status() string {
 	}
 	b.WriteString("\n")
 	for _, r := range j.process.readers {
-		if r.source.feed != nil {
+		if lookup, isLookup := r.Reader.(*lookupReader); isLookup {
+			fmt.Fprintf(&b, "  %s: %s\n", lookup.table.Input, lookup.status())
+		} else if r.source.feed != nil {
 			fmt.Fprintf(&b, "  %s: %s\n", r.id, r.status())
 		}
 	}

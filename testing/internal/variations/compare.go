@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/oneline"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/testing/internal/contracts"
 )
 
 // A difference has the final results of one transform in two runs.
@@ -24,22 +25,21 @@ type difference struct {
 // messages within a composite transform may differ without any effect.
 type comparison struct {
 	scripted, varied *results
-	// isExempt marks the transforms that may differ by definition, with everything downstream.
-	isExempt map[*model.Node]bool
+	exempt           exemptions
 	// differs has the result of visit.
 	differs map[*model.Collection]bool
 	causes  []*difference
 }
 
 // compare returns the transforms whose results differ although their inputs do not, in the order of the pipeline.
-func compare(scripted, varied *results, isExempt map[*model.Node]bool) []*difference {
-	c := &comparison{scripted: scripted, varied: varied, isExempt: isExempt, differs: map[*model.Collection]bool{}}
+func compare(scripted, varied *results, exempt exemptions) []*difference {
+	c := &comparison{scripted: scripted, varied: varied, exempt: exempt, differs: map[*model.Collection]bool{}}
 	for _, n := range scripted.pipeline.Nodes() {
 		if slices.ContainsFunc(n.Outputs, func(out *model.Collection) bool { return len(out.Consumers) > 0 }) {
 			continue
 		}
 		inputsDiffer := c.visitInputs(n)
-		if rows, hasKeys := scripted.rowsOf(n); hasKeys && !inputsDiffer && !c.isExempt[n] {
+		if rows, hasKeys := scripted.rowsOf(n); hasKeys && !inputsDiffer && !c.exempt.has(n) {
 			variedRows, _ := varied.rowsOf(n)
 			if d := differenceOf(n, rows, variedRows); d != nil {
 				c.causes = append(c.causes, d)
@@ -63,7 +63,7 @@ func (c *comparison) visitInputs(n *model.Node) (anyDiffers bool) {
 // visit reports whether a collection differs. If its final results are unknown, its inputs stand for it.
 func (c *comparison) visit(out *model.Collection) bool {
 	n := out.Producer
-	if !hasKnownResults(out) || c.isExempt[n] {
+	if !hasKnownResults(out) || c.exempt.has(n) {
 		return c.visitInputs(n)
 	}
 	d := differenceOf(n, c.scripted.elements[out.ID], c.varied.elements[out.ID])
@@ -106,9 +106,9 @@ func countFinal(elements []element) map[result]int {
 	return counts
 }
 
-func (d *difference) report(v variation) error {
+func (d *difference) report(p *model.Pipeline, v variation) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%v: %s: the results differ %s\n", d.node.Site, d.node.Name, v.circumstance)
+	fmt.Fprintf(&b, "%v: %s: the results differ %s\n", d.node.Site, contracts.NameOf(p, d.node), v.circumstance)
 	fmt.Fprintf(&b, "  key:         %s\n", oneline.Escape(d.example.key))
 	if d.example.window != model.GlobalWindow {
 		fmt.Fprintf(&b, "  window:      %v\n", d.example.window)

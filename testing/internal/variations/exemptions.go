@@ -6,15 +6,35 @@ import (
 
 	"github.com/millrace/millrace/internal/pace"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/testing/internal/contracts"
 )
 
+// exemptions has the transforms whose results may differ in a variation. The values are the causes: the transform itself, or
+// those upstream.
+type exemptions map[*model.Node]map[*model.Node]bool
+
+func (e exemptions) has(n *model.Node) bool { return len(e[n]) > 0 }
+
+func (c *checker) isExcepted(n *model.Node) bool {
+	return contracts.IsNamed(c.baseline.pipeline, n, c.Except...)
+}
+
 // exemptions returns the transforms that differ by definition or by the user's intent, and those that inherit such a difference.
-func (c *checker) exemptions(varied *results, changes pace.Kinds) map[*model.Node]bool {
-	isExempt := map[*model.Node]bool{}
-	causes := map[*model.Node]map[*model.Node]bool{}
+func (c *checker) exemptions(varied *results, changes pace.Kinds) exemptions {
+	causes := exemptions{}
 	for _, n := range c.baseline.pipeline.Nodes() {
 		causes[n] = map[*model.Node]bool{}
-		for _, in := range n.Inputs {
+		isSame := hasSameOutput(n, c.baseline, varied)
+
+		readsChange := false
+		for port, in := range n.Inputs {
+			if n.Traits.LooksUp && port > 0 {
+				mayDiffer := causes.has(in.Producer) || changes != 0 && pace.MayChange(in)
+				if isSame || !mayDiffer || isConstant(n, in, c.baseline, varied) {
+					continue
+				}
+				readsChange = true
+			}
 			maps.Copy(causes[n], causes[in.Producer])
 		}
 
@@ -23,21 +43,28 @@ func (c *checker) exemptions(varied *results, changes pace.Kinds) map[*model.Nod
 			maps.DeleteFunc(causes[n], func(cause *model.Node, _ bool) bool { return cause.Traits.EmitsChanges && cause.Site == n.Site })
 		}
 
-		dependence := pace.Dependence(n)
+		dependence := pace.DependenceWithoutSides(n)
 		if pace.OnlyTies(n) && !slices.ContainsFunc(n.Inputs, c.baseline.hasTies) {
 			dependence &^= pace.Order
 		}
-		owners, _ := c.baseline.pipeline.Owners(n)
-		isIntended := slices.ContainsFunc(owners, func(name string) bool { return slices.Contains(c.Except, name) })
-		if (isIntended || dependence&changes != 0) && !hasSameOutput(n, c.baseline, varied) {
-			if !isIntended && len(causes[n]) == 0 && !n.Traits.EmitsChanges { // the input of a changelog is compared instead
-				c.skipped[n.Name] = true
-			}
+		switch {
+		case isSame && causes.has(n) && absorbsDifference(n, c.baseline, varied, changes):
+			clear(causes[n])
+		case !isSame && (c.isExcepted(n) || dependence&changes != 0 || readsChange || emitsLoads(n)):
 			causes[n][n] = true
 		}
-		isExempt[n] = len(causes[n]) > 0
 	}
-	return isExempt
+	return causes
+}
+
+// absorbsDifference reports whether the consumers of n, which has emitted the same elements, can be compared again. A built-in
+// consumer may depend on their order, and is exempt only in a variation of the order.
+func absorbsDifference(n *model.Node, a, b *results, changes pace.Kinds) bool {
+	return !slices.ContainsFunc(n.Outputs, func(out *model.Collection) bool {
+		first, second := a.elements[out.ID], b.elements[out.ID]
+		isReordered := changes&pace.Order == 0 && !slices.EqualFunc(first, second, isSameUpdate)
+		return isReordered || differenceOf(n, first, second) != nil
+	})
 }
 
 // hasSameOutput reports whether the consumers of n are known to have received the same elements, with the same timestamps.

@@ -36,6 +36,10 @@ const (
 	sinkRemedy    = "different rows have the same key in this sink, so the last one to arrive wins; add the missing column to the sink's key, or choose one row per key before the sink, as transforms.LatestPerKey does"
 )
 
+func (c *checker) varyPaceAndOrder() error {
+	return firstError(c.backlog, c.promptWatermarks, c.restarts, c.otherOrders, c.severalTasks)
+}
+
 func repetition(steps []step) variation {
 	return variation{circumstance: "when the same script runs again", remedy: repeatRemedy, steps: steps}
 }
@@ -80,7 +84,7 @@ func (c *checker) restarts() error {
 		return err
 	}
 	restartAfter := func(circumstance string, positions ...int) error {
-		return prompt.try(variation{circumstance: circumstance, remedy: restartRemedy, changes: pace.Pace, steps: restartingAfter(positions...)})
+		return prompt.try(variation{circumstance: circumstance, kind: restartKind, remedy: restartRemedy, changes: pace.Pace, steps: restartingAfter(positions...)})
 	}
 	return c.atFewestPositions("with a restart after ", restartAfter)
 }
@@ -132,6 +136,7 @@ func (c *checker) tryBacklog(first, last int) error {
 	begin, end := step{Kind: scriptedjob.BeginBacklog}, step{Kind: scriptedjob.EndBacklog}
 	return c.try(variation{
 		circumstance:    fmt.Sprintf("when the input from %s to %s is read as one backlog", c.Steps[first].Label, c.Steps[last].Label),
+		kind:            backlogKind,
 		remedy:          backlogRemedy,
 		ignoresIdleness: true, // a partition with a backlog is never idle
 		changes:         pace.Pace | pace.Clock,
@@ -178,7 +183,7 @@ func (c *checker) promptWatermarks() error {
 				steps = slices.Insert(steps, slices.Index(steps, c.Steps[i]), raise)
 			}
 		}
-		return raised.try(variation{circumstance: circumstance, remedy: promptRemedy, changes: pace.Pace, steps: steps})
+		return raised.try(variation{circumstance: circumstance, kind: promptKind, remedy: promptRemedy, changes: pace.Pace, steps: steps})
 	}
 	return c.atFewestPositions("when the watermark advances before ", raiseBefore)
 }
@@ -205,17 +210,20 @@ func (c *checker) otherOrders() error {
 	return nil
 }
 
-func hasData(s step) bool { return s.Kind == scriptedjob.Append && !s.Record.IsWatermark }
+// arrives reports whether the job receives a record in s. It does not receive the changes of a lookup's table.
+func (c *checker) arrives(s step) bool {
+	return s.Kind == scriptedjob.Append && !s.Record.IsWatermark && !c.baseline.job.ChangesLookup(s)
+}
 
 // overtakenBy returns the indexes of the records that may arrive after that of step i, the nearest first.
 func (c *checker) overtakenBy(i int) (indexes []int) {
 	moved := c.Steps[i]
-	if !hasData(moved) {
+	if !c.arrives(moved) {
 		return nil
 	}
 	later := c.baseline.job.ReadingOf(moved.Record)
 	for j, s := range slices.Backward(c.Steps[:i]) {
-		if !hasData(s) {
+		if !c.arrives(s) {
 			continue
 		}
 
@@ -233,6 +241,7 @@ func (c *checker) overtakenBy(i int) (indexes []int) {
 func (c *checker) tryOrder(from, to int) error {
 	return c.try(variation{
 		circumstance: fmt.Sprintf("when %s arrives before %s", c.Steps[from].Label, c.Steps[to].Label),
+		kind:         orderKind,
 		remedy:       orderRemedy,
 		changes:      pace.Order | pace.Pace | pace.Clock,
 		steps:        slices.Concat(c.Steps[:to], c.Steps[from:from+1], c.Steps[to:from], c.Steps[from+1:]),
@@ -243,6 +252,7 @@ func (c *checker) severalTasks() error {
 	for _, tasks := range []int{2, 5} {
 		report := c.try(variation{
 			circumstance: fmt.Sprintf("with %d tasks per stage", tasks),
+			kind:         tasksKind,
 			remedy:       tasksRemedy,
 			changes:      pace.Order | pace.Pace,
 			steps:        c.Steps,

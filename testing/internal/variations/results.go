@@ -23,6 +23,9 @@ type results struct {
 	// latestPanes has the last pane of each key and window. currentPanes has the pane that an aggregation is emitting.
 	latestPanes  map[paneKey]*pane
 	currentPanes map[int]*pane
+	// step is the number of the current step. firstSteps has that of the first element of each collection.
+	step       int
+	firstSteps map[int]int
 }
 
 type element struct {
@@ -32,6 +35,7 @@ type element struct {
 	hasOwnKey    bool
 	timestamp    model.Timestamp
 	isRetraction bool
+	step         int
 	pane         *pane // nil unless a later pane may replace the element
 }
 
@@ -53,7 +57,7 @@ type paneKey struct {
 }
 
 func newResults() *results {
-	return &results{elements: map[int][]element{}, latestPanes: map[paneKey]*pane{}, currentPanes: map[int]*pane{}}
+	return &results{elements: map[int][]element{}, latestPanes: map[paneKey]*pane{}, currentPanes: map[int]*pane{}, firstSteps: map[int]int{}}
 }
 
 func (r *results) isLate(s step) bool { return r.job.ReadingOf(s.Record).IsLate }
@@ -67,6 +71,9 @@ func (r *results) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 		if r.isClosed || r.job.IsRestoring() { // a restore may pass the rows of a table through its functions again
 			return
 		}
+		if _, hasElements := r.firstSteps[c.ID]; !hasElements {
+			r.firstSteps[c.ID] = r.step
+		}
 		value := reflect.ValueOf(v).Elem()
 		if origin == c {
 			r.beginPane(c, m, value)
@@ -76,6 +83,7 @@ func (r *results) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 		}
 
 		e := elementOf(value)
+		e.step = r.step
 		e.timestamp = m.Timestamp
 		e.isRetraction = m.Pane.Retraction
 		if c.Windowing.Assigned {

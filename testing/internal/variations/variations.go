@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/testing/internal/contracts"
 	"github.com/millrace/millrace/testing/internal/scriptedjob"
 )
 
@@ -28,6 +28,8 @@ type Script struct {
 	Version scriptedjob.Version
 	// Start and Date are those of [scriptedjob.Config].
 	Start, Date time.Time
+	// InitialRows has the steps that fill the tables of lookups. They precede every variation.
+	InitialRows []step
 	// Steps has only records, the ends of sources and the passage of time.
 	Steps []step
 	// FirstRun is nil if the test's own job runs after the variations.
@@ -40,6 +42,7 @@ type Script struct {
 type variation struct {
 	// circumstance completes "the results differ".
 	circumstance, remedy string
+	kind                 kind // "" if nothing may differ by definition
 	changes              pace.Kinds
 	steps                []step
 	parallelism          int
@@ -54,44 +57,26 @@ type checker struct {
 	Script
 	baseline *results
 	// matters selects the transforms whose differences are reported.
-	matters func(*model.Node) bool
-	// skipped has the transforms that have differed by definition.
-	skipped map[string]bool
+	matters  func(*model.Node) bool
+	coverage coverage
 }
 
-// Check returns an error that describes the first difference, or nil.
+// Check returns an error that describes the first difference, or else a check that was impossible without the user's consent.
 func Check(t testing.TB, s Script) error {
 	t.Helper()
-	c := &checker{t: t, Script: s, skipped: map[string]bool{}, matters: func(*model.Node) bool { return true }}
-	err := c.run(c.checkExceptions, c.repeatFirstRun, c.repeated, c.laterDate, c.removeLateRecords,
-		c.backlog, c.promptWatermarks, c.restarts, c.otherOrders, c.severalTasks)
-	if len(c.skipped) > 0 {
-		t.Logf("the results of %q differ by definition in some variations, which therefore did not check what follows them", slices.Sorted(maps.Keys(c.skipped)))
-	}
-	return err
+	c := &checker{t: t, Script: s, coverage: coverage{}, matters: func(*model.Node) bool { return true }}
+	return c.run(c.checkExceptions, c.repeatFirstRun, c.repeated, c.laterDate, c.removeLateRecords,
+		c.varyPaceAndOrder, c.withConstantLookups, c.checkCoverage)
 }
 
 func (c *checker) checkExceptions() error {
-	var names []string
-	for _, n := range c.baseline.pipeline.Nodes() {
-		owners, _ := c.baseline.pipeline.Owners(n)
-		names = append(names, owners...)
-	}
-	for _, name := range c.Except {
-		if !slices.Contains(names, name) {
-			slices.Sort(names)
-			return fmt.Errorf("CheckVariations: the pipeline has no transform %q; it has %q", name, slices.Compact(names))
-		}
-	}
-	return nil
+	p := c.baseline.pipeline
+	return contracts.CheckNames(p, "CheckVariations", c.Except, slices.DeleteFunc(slices.Clone(p.Nodes()), isPartOfLookup))
 }
 
 // CheckTables is like [Check], but only tests that the transforms which retract their results are deterministic.
 func CheckTables(t testing.TB, s Script) error {
-	c := &checker{t: t, Script: s, skipped: map[string]bool{}, matters: func(n *model.Node) bool {
-		retracts := func(c *model.Collection) bool { return c.Windowing.TakenBack != nil }
-		return (n.Traits.KeepsTable || slices.ContainsFunc(n.Inputs, retracts)) && slices.ContainsFunc(n.Outputs, retracts)
-	}}
+	c := &checker{t: t, Script: s, matters: contracts.RetractsResults}
 	return c.run(c.repeated, c.laterDate)
 }
 
@@ -111,6 +96,10 @@ func (c *checker) run(checks ...func() error) error {
 	if err := c.use(c.Steps); err != nil {
 		return err
 	}
+	return firstError(checks...)
+}
+
+func firstError(checks ...func() error) error {
 	for _, check := range checks {
 		if err := check(); err != nil {
 			return err
@@ -155,7 +144,8 @@ func (c *checker) play(v variation) (*results, error) {
 	}
 	r.pipeline = job.Pipeline()
 	r.hasAllSinks = true
-	for _, s := range v.steps {
+	for _, s := range slices.Concat(c.InitialRows, v.steps) {
+		r.step++
 		if err := job.Do(s); err != nil && !v.isVerbatim {
 			return nil, err
 		}
@@ -163,6 +153,7 @@ func (c *checker) play(v variation) (*results, error) {
 	if v.isVerbatim {
 		return r, nil
 	}
+	r.step++
 	return r, job.Do(step{Kind: scriptedjob.End})
 }
 
@@ -189,11 +180,13 @@ func (c *checker) try(v variation) error {
 	if v.changes != 0 && slices.ContainsFunc(v.steps, varied.isLate) { // the watermark does not permit this variation
 		return nil
 	}
-	for _, d := range compare(c.baseline, varied, c.exemptions(varied, v.changes)) {
+	exempt := c.exemptions(varied, v.changes)
+	c.recordCoverage(v.kind, exempt)
+	for _, d := range compare(c.baseline, varied, exempt) {
 		// In another order, records have other offsets and line numbers.
 		isRenumbered := d.node.Class == model.Source && v.changes&pace.Order != 0
 		if c.matters(d.node) && !isRenumbered {
-			return d.report(v)
+			return d.report(c.baseline.pipeline, v)
 		}
 	}
 	return nil

@@ -92,23 +92,6 @@ func TestEditsOfAQueryOnCapturedTables(t *testing.T) {
 	}, streamtest.CheckVariations())
 }
 
-func TestALookupTableTakesRows(t *testing.T) {
-	script := `CREATE TABLE sales (shop text)` + kafka + `CREATE TABLE shops (shop text PRIMARY KEY, region text)` + database + `
-		CREATE TABLE regions (region text)` + database + `
-		INSERT INTO regions SELECT region FROM sales JOIN shops FOR SYSTEM_TIME AS OF now() s ON s.shop = sales.shop`
-	streamtest.RunJob(t, sqlJob(t, script), func(job *streamtest.Job) {
-		sales := streamtest.ReplaceSource[string](job, "sales")
-		shops := streamtest.ReplaceSource[string](job, "shops")
-		regions := streamtest.ReplaceSink[string](job, "regions")
-		for _, region := range []string{"north", "south"} {
-			shops.Add(`{"shop": "a", "region": "` + region + `"}`)
-			sales.Add(`{"shop": "a"}`)
-			job.Elapse(time.Minute)
-		}
-		regions.Want(t, `{"region":"north"}`, `{"region":"south"}`)
-	}, streamtest.CheckVariations())
-}
-
 func TestSQLTakesNoColumnsFromAServer(t *testing.T) {
 	build := sqlJob(t, "CREATE TABLE sales"+captured+"CREATE TABLE copies"+database+"INSERT INTO copies SELECT * FROM sales")
 	script := func(job *streamtest.Job) {

@@ -179,7 +179,7 @@ var Table = []Layer{
 	{Packages: []string{"examples/recipes"}},                                               // testing/runnertest runs these pipelines
 	{Packages: []string{"internal/testutil/fnengine"}, Only: []string{}},
 	{Packages: []string{"testing/internal/reference"}, Only: []string{"model", "windowing"}},
-	{Packages: []string{"testing/...", "internal/nexmark/...", "internal/testutil/blockengine", "internal/testutil/runby"}, Together: true},
+	{Packages: []string{"testing/...", "internal/nexmark/...", "internal/testutil/blockengine", "internal/testutil/runby", "internal/testutil/flink", "internal/testutil/jvm"}, Together: true},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"internal/util/canonical", "internal/sourcecontract/untyped", "model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
 	{Packages: []string{"internal/cli"}, Only: []string{"internal/util/heapgoal", "internal/state/checkpoint", "internal/resolved", "internal/state/locate", "model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"internal/cli/drivers"}, Only: []string{"internal/resolved", "model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/restart", "runners/direct", "runners/kafka"}},

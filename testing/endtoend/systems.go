@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/nexmark/engines"
-	"github.com/millrace/millrace/testing/internal/flink"
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/flink"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 )
 
 //go:embed java

@@ -25,8 +25,8 @@ import (
 
 	"github.com/millrace/millrace/internal/nexmark/pipeline"
 	"github.com/millrace/millrace/internal/nexmark/topic"
-	"github.com/millrace/millrace/testing/internal/flink"
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/flink"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 	"github.com/millrace/millrace/testing/nexmark"
 )
 

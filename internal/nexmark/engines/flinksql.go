@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 	"github.com/millrace/millrace/testing/nexmark"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/nexmark/topic"
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 	"github.com/millrace/millrace/testing/nexmark"
 )
 

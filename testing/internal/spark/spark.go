@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 )
 
 //go:embed pom.xml

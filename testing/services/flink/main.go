@@ -42,7 +42,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/millrace/millrace/testing/internal/flink"
+	"github.com/millrace/millrace/internal/testutil/flink"
 )
 
 func main() {

@@ -13,7 +13,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 )
 
 //go:embed pom.xml

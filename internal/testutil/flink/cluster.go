@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 )
 
 // A Cluster is a Flink cluster whose components run as separate processes. Each component has a subdirectory of Dir

@@ -4,7 +4,7 @@ import (
 	_ "embed"
 	"path/filepath"
 
-	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/internal/testutil/jvm"
 )
 
 //go:embed ClasspathScanningResourcesDetector.java

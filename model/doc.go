@@ -36,7 +36,7 @@
 //   - report a construction error at the user's line: [Pipeline.Fail], [UserSite]
 //   - name a helper transform after its main transform: [Pipeline.Beside]
 //   - accept an option that only some transforms support: [Request], [Requesting], [PartRequests]
-//   - forward a [LateData] option within a composite transform: [PartLate], [GiveLate]
+//   - forward a [LateData] option within a composite transform: [PartLate], [PartLateOf], [GiveLate]
 //   - declare a user metric: [Pipeline.AddMetric]
 //
 // A runner reads the finished graph with these:

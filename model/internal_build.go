@@ -264,12 +264,24 @@ func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
 //
 // Not for users.
 func PartLate(opts []Option) (late, others []Option) {
+	return partLate(opts, func(lateOutput) bool { return true })
+}
+
+// PartLateOf is like [PartLate], but separates only the options of a LateData whose element type is t. It is for a
+// composite transform with inputs of several types.
+//
+// Not for users.
+func PartLateOf(t reflect.Type, opts []Option) (late, others []Option) {
+	return partLate(opts, func(l lateOutput) bool { return l.typ == t })
+}
+
+func partLate(opts []Option, matches func(lateOutput) bool) (late, others []Option) {
 	for _, o := range opts {
 		var d Definition
 		if o != nil {
 			o(&d)
 		}
-		if len(d.lateOutputs) > 0 {
+		if slices.ContainsFunc(d.lateOutputs, matches) {
 			late = append(late, o)
 		} else {
 			others = append(others, o)

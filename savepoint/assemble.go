@@ -74,7 +74,7 @@ func (t Target) createSavepoint(m *checkpoint.Manifest, scratch string, fill fun
 func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.Manifest, error) {
 	states, err := built.StatesOf(t.Transform)
 	if err != nil || slices.ContainsFunc(states, func(s *inspect.State) bool { return !s.Keyed() }) {
-		return nil, fmt.Errorf("the transform %q has no keyed state; Write supports DoKeyed, ParDoKeyed and aggregations", t.Transform)
+		return nil, fmt.Errorf("the transform %q has no keyed state; Write supports DoKeyed, ParDoKeyed, CoParDoKeyed and aggregations", t.Transform)
 	}
 	for _, s := range built.States {
 		if s.Transform.Name != t.Transform {
@@ -96,7 +96,7 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 		m.Transforms, m.Stages = append(slices.Clip(m.Transforms), now), append(slices.Clip(m.Stages), stage)
 		return m, nil
 	}
-	isDoFn := func(kind string) bool { return kind == "DoKeyed" || kind == "ParDoKeyed" }
+	isDoFn := func(kind string) bool { return kind == "DoKeyed" || kind == "ParDoKeyed" || kind == "CoParDoKeyed" }
 	switch saved := m.Transforms[i]; {
 	case saved.Kind != now.Kind && !(isDoFn(saved.Kind) && isDoFn(now.Kind)):
 		return nil, fmt.Errorf("%q is a %s in the savepoint, but a %s in the build function", t.Transform, saved.Kind, now.Kind)

@@ -40,7 +40,8 @@ type Target struct {
 // The build function receives the elements of c, with their timestamps and in the global window. It must apply a keyed
 // transform whose name is Target.Transform. That transform must have the same kind, windowing strategy and state types
 // as in the job that will restore the savepoint. It may be the job's own aggregation, or a DoKeyed that only sets the
-// job's state cells. If Target.From already contains the transform, DoKeyed and ParDoKeyed are interchangeable.
+// job's state cells. If Target.From already contains the transform, DoKeyed, ParDoKeyed and CoParDoKeyed are
+// interchangeable.
 //
 // The transform starts with empty state and processes all elements. Its watermark then advances to the value saved for
 // it in Target.From. Windows and timers before that watermark fire, and their output is discarded. State that expires

@@ -74,7 +74,8 @@
 //
 // # Custom transforms, parallelism and tests
 //
-//   - keep state per key: [DoKeyed], or [ParDoKeyed] with timers; [SideOutput] for several outputs
+//   - keep state per key: [DoKeyed], or [ParDoKeyed] with timers, or [CoParDoKeyed] with two inputs;
+//     [SideOutput] for several outputs
 //   - name a group of transforms: [Composite]
 //   - balance the load: [Reshuffle], [SpreadHotKeys]
 //   - call a user function in a unit test: [OutputTo], [MapViewOf], [MultimapViewOf]

@@ -128,7 +128,7 @@ func (f keyedFunc[K, V, U]) Process(ctx context.Context, e *Keyed[K, V], out Out
 // sees its elements and event-time timers in one order of time.
 //
 // When windows such as sessions merge, so does their state, so fn may then use only mergeable cells and no timers.
-// The input must not have retractions.
+// The input must not have retractions. For two inputs, use [CoParDoKeyed].
 //
 // If the compiler reports only that the type of fn does not match KeyedDoFn, an explicit assertion shows which
 // method is missing or wrong:
@@ -201,6 +201,13 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 		return firstError(fn.Process(op.Context(), e, out), in)
 	}
 	calls.ProcessRecord = func(m *model.Meta, record any) error { return calls.Process(m, record.(*engine.KeyedElement[K, V])) }
+	calls.OnTimer, calls.OnExpiry = firingCallbacks[K](op, s, fn, in, out)
+	return calls
+}
+
+// firingCallbacks returns the functions through which a task calls OnTimer and OnWindowExpiration. Each is nil if fn lacks
+// the method.
+func firingCallbacks[K comparable, U any](op *engine.Op, s binding.Scope, fn any, in *currentElement, out Output[U]) (onTimer, onExpiry func(*model.Meta, *dofn.KeyedFiring) error) {
 	f := &Firing[K]{Scope: s}
 	firing := func(call func(context.Context, *Firing[K], Output[U]) error) func(*model.Meta, *dofn.KeyedFiring) error {
 		return func(m *model.Meta, from *dofn.KeyedFiring) error {
@@ -210,12 +217,12 @@ func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s b
 		}
 	}
 	if t, ok := fn.(timerDoFn[K, U]); ok {
-		calls.OnTimer = firing(t.OnTimer)
+		onTimer = firing(t.OnTimer)
 	}
 	if t, ok := fn.(expiryDoFn[K, U]); ok {
-		calls.OnExpiry = firing(t.OnWindowExpiration)
+		onExpiry = firing(t.OnWindowExpiration)
 	}
-	return calls
+	return onTimer, onExpiry
 }
 
 // firstError returns err or, if that is nil, the error recorded by an Output.
@@ -228,7 +235,7 @@ func firstError(err error, in *currentElement) error {
 
 // checkSameCells returns an error if fn, which was returned by a KeyedDoFn's Instance method, differs from that
 // KeyedDoFn in its type or its state cells.
-func checkSameCells[K comparable, V, U any](layout *binding.Layout, original, fn KeyedDoFn[K, V, U]) error {
+func checkSameCells(layout *binding.Layout, original, fn interface{ Cells() []state.Cell }) error {
 	if reflect.TypeOf(original) != reflect.TypeOf(fn) {
 		return fmt.Errorf("method Instance returned a %[2]T for a %[1]T; it must return the same type", original, fn)
 	}

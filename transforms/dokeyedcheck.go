@@ -39,17 +39,24 @@ func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, types keyedD
 	if errCells == nil {
 		err = errors.Join(err, checkTimers(fn, types, layout), checkMergeableCells(c, layout))
 	}
-	if w := windowingOf(c); w != nil {
-		switch from := w.TakenBack; {
-		case from == nil:
-		case isTable(from.Strategy):
-			err = errors.Join(err, tableInputError(from, "a DoFn cannot undo its state updates", ", or use an aggregation such as transforms.CombinePerKey"))
-		default:
-			err = errors.Join(err, fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), and a DoFn cannot undo its state updates; insert transforms.Changes, or use an aggregation such as transforms.CombinePerKey", from.Strategy, from.Site))
-		}
-		err = errors.Join(err, rejectDoubleCounting(w))
+	return layout, errors.Join(err, checkDoFnPanes(c))
+}
+
+// checkDoFnPanes returns an error if the input of a stateful DoFn has retractions or repeated panes.
+func checkDoFnPanes(c model.Input) error {
+	w := windowingOf(c)
+	if w == nil {
+		return nil
 	}
-	return layout, err
+	var err error
+	switch from := w.TakenBack; {
+	case from == nil:
+	case isTable(from.Strategy):
+		err = tableInputError(from, "a DoFn cannot undo its state updates", ", or use an aggregation such as transforms.CombinePerKey")
+	default:
+		err = fmt.Errorf("input has retractions (its Panes are model.Retracting: %v, set at %v), and a DoFn cannot undo its state updates; insert transforms.Changes, or use an aggregation such as transforms.CombinePerKey", from.Strategy, from.Site)
+	}
+	return errors.Join(err, rejectDoubleCounting(w))
 }
 
 // bindCells binds the state cells declared by fn, and returns their layout.

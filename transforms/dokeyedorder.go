@@ -42,6 +42,11 @@ func timeOrderFor(c model.Input, traits model.Traits, layout *binding.Layout, va
 	return dofn.TimeOrder{Enabled: true, Sorting: cell}, err
 }
 
+// isInTimeOrder reports whether a stateful function with the valid input c would receive its elements in time order.
+func isInTimeOrder(c model.Input) bool {
+	return requireNonMerging(c) == nil && orderOf(c.Collection(), map[*model.Collection]inputOrder{}) != neverSorted
+}
+
 // orderOf returns the order of c. The map caches results, because branches may rejoin many times.
 func orderOf(c *model.Collection, known map[*model.Collection]inputOrder) inputOrder {
 	if order, ok := known[c]; ok {

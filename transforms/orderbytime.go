@@ -12,7 +12,8 @@ import (
 //
 //	ordered := transforms.OrderByTime(positions, nil)
 //
-// Use it upstream of a [DoKeyed] or [ParDoKeyed] that compares consecutive values or has timeouts.
+// Use it upstream of a [DoKeyed] or [ParDoKeyed] that compares consecutive values or has timeouts. For a
+// [CoParDoKeyed], apply it to both inputs.
 //
 // A value is emitted when the watermark passes its timestamp. The ties function orders values with equal timestamps,
 // as for [slices.SortFunc]; if it is nil or returns 0, they keep their arrival order.

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/model/state"
 )
 
-// WithSide returns the option that lets the function of [DoKeyed] or [ParDoKeyed] read a side input, with [SideValue]. That of
-// [Do] or [ParDo] uses [SideValueIn]. Pass it once for each side input.
+// WithSide returns the option that lets the function of [DoKeyed], [ParDoKeyed] or [CoParDoKeyed] read a side input, with
+// [SideValue]. That of [Do] or [ParDo] uses [SideValueIn]. Pass it once for each side input.
 // Their state is stored by position, so add a new one after the others.
 //
 // Elements and timers wait until the side inputs of their window are ready (see [Side]). No event-time timer fires before a
@@ -36,7 +36,8 @@ func SideValue[S any](s state.Scope, side Side[S]) S {
 	return v
 }
 
-// A SideOutput is an additional output of [DoKeyed] or [ParDoKeyed]. Pass its To as an option, and then read its Collection:
+// A SideOutput is an additional output of [DoKeyed], [ParDoKeyed] or [CoParDoKeyed]. Pass its To as an option, and then
+// read its Collection:
 //
 //	var audit transforms.SideOutput[string]
 //	alerts := transforms.DoKeyed(payments, cells, func(_ context.Context, e *transforms.Keyed[string, int], out transforms.Output[Alert]) error {
@@ -88,7 +89,7 @@ func (o *SideOutput[T]) Collection() model.PCollection[T] {
 // Refuse implements model.Request.
 func (o *sideOutputPort) Refuse(p *model.Pipeline) error {
 	o.pipeline = p
-	return errors.New("only Do, ParDo, DoKeyed and ParDoKeyed accept a SideOutput; use one of those, with transforms.WithSide for a side input")
+	return errors.New("only Do, ParDo, DoKeyed, ParDoKeyed and CoParDoKeyed accept a SideOutput; use one of those, with transforms.WithSide for a side input")
 }
 
 func (o *sideOutputPort) boundIn(s state.Scope) any {
@@ -111,7 +112,7 @@ type sideInputRequest struct {
 
 // Refuse implements model.Request.
 func (sideInputRequest) Refuse(*model.Pipeline) error {
-	return errors.New("only Do, ParDo, DoKeyed and ParDoKeyed accept WithSide; use one of those, or transforms.MapWith or FilterWith")
+	return errors.New("only Do, ParDo, DoKeyed, ParDoKeyed and CoParDoKeyed accept WithSide; use one of those, or transforms.MapWith or FilterWith")
 }
 
 // A boundSide locates a Side in a task.

@@ -43,3 +43,36 @@ func timeoutsInTimeOrder(p *model.Pipeline) {
 		simulate.Output(transforms.ParDoKeyed(in, fn, side))
 	}
 }
+
+// A burstSpeller emits the order in which the sightings of two inputs have arrived, after each second without a left one.
+type burstSpeller struct {
+	inputs  state.Value[string]
+	timeout state.EventTimer
+}
+
+func (b burstSpeller) Cells() []state.Cell { return []state.Cell{b.inputs, b.timeout} }
+
+func (b burstSpeller) ProcessLeft(_ context.Context, e *transforms.Keyed[string, sighting], _ transforms.Output[string]) error {
+	b.inputs.Set(e, b.inputs.Get(e)+"L")
+	b.timeout.Set(e, e.Timestamp.Add(time.Second))
+	return nil
+}
+
+func (b burstSpeller) ProcessRight(_ context.Context, e *transforms.Keyed[string, sighting], _ transforms.Output[string]) error {
+	b.inputs.Set(e, b.inputs.Get(e)+"R")
+	return nil
+}
+
+func (b burstSpeller) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
+	out.Emit(fmt.Sprintf("%s: %s until %v", f.Key, b.inputs.Get(f), f.At))
+	b.inputs.Clear(f)
+	return nil
+}
+
+func twoInputsInTimeOrder(p *model.Pipeline) {
+	left := transforms.OrderByTime(readSightings(p, sightings(60, 7)), nil)
+	right := transforms.OrderByTime(readSightings(p, sightings(60, 8)), nil)
+	fn := burstSpeller{state.NewValue[string]("inputs"), state.NewEventTimer("timeout")}
+	simulate.Output(transforms.CoParDoKeyed(left, right, fn))
+	simulate.Output(transforms.CoParDoKeyed(left, right, fn, transforms.WithSide(transforms.AsIterable(transforms.Create(p, 1, 2, 3)))))
+}

@@ -73,6 +73,7 @@ var keyedTransformPipelines = []pipeline{
 		simulate.Output(batches, simulate.Reduce(batchMembershipLines))
 	}},
 	{name: "timeouts after OrderByTime", build: timeoutsInTimeOrder},
+	{name: "CoParDoKeyed", build: twoInputsInTimeOrder},
 	{name: "OrderByTime", build: func(p *model.Pipeline) {
 		inOrder := transforms.OrderByTime(transforms.Window(readSightings(p, inPairs(60, 7)), in(fixed)), nil)
 		last := state.NewValue[int]("last")

@@ -264,6 +264,9 @@ func describeElement(r *Rule, v reflect.Value) ElementDescription {
 		if len(r.Node.Inputs) > 0 && r.Node.Inputs[0].Producer.Class == model.Exchange {
 			v = materializeValues(v)
 		}
+		if tagged, ok := reflect.TypeAssert[taggedValue](v.Field(1)); ok {
+			v = withValue(v, tagged.UntaggedValue())
+		}
 	}
 	n.Element, n.Text = formatElement(v)
 	if plan.OperatorOf(r.Node) != nil { // JSON shows only the bytes of an encoded SQL row
@@ -274,6 +277,18 @@ func describeElement(r *Rule, v reflect.Value) ElementDescription {
 
 var keyedType = reflect.TypeFor[interface{ AnyKey() any }]()
 
+// A taggedValue is the library's wrapper for a value of one of several inputs.
+type taggedValue interface{ UntaggedValue() reflect.Value }
+
+// withValue returns a struct with the fields of a KV: the key of kv, and the given value.
+func withValue(kv, value reflect.Value) reflect.Value {
+	fields := []reflect.StructField{{Name: "Key", Type: kv.Field(0).Type()}, {Name: "Value", Type: value.Type()}}
+	result := reflect.New(reflect.StructOf(fields)).Elem()
+	result.Field(0).Set(kv.Field(0))
+	result.Field(1).Set(value)
+	return result
+}
+
 // materializeValues replaces the iter.Seq in a grouped KV with a slice. It returns any other KV unchanged.
 func materializeValues(kv reflect.Value) reflect.Value {
 	seq := kv.Field(1)
@@ -281,8 +296,7 @@ func materializeValues(kv reflect.Value) reflect.Value {
 		return kv
 	}
 	list := reflect.SliceOf(seq.Type().In(0).In(0))
-	group := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Key", Type: kv.Field(0).Type()}, {Name: "Value", Type: list}})).Elem()
-	group.Field(0).Set(kv.Field(0))
+	group := withValue(kv, reflect.Zero(list))
 	_ = engine.CallWithRecover(func() error { // a user's sequence may panic; keep the values up to that point
 		for v := range seq.Seq() {
 			group.Field(1).Set(reflect.Append(group.Field(1), v))

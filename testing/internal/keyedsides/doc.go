@@ -1,3 +1,3 @@
-// Package keyedsides tests stateful functions with side inputs and side outputs: on each runner, across crashes, and across
-// upgrades.
+// Package keyedsides tests stateful functions with side inputs, side outputs or two inputs: on each runner, across crashes, and
+// across upgrades.
 package keyedsides

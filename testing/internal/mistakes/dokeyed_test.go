@@ -45,6 +45,52 @@ var parDoKeyedCases = []mistake{
 	}},
 }
 
+// twoInputs is a KeyedCoDoFn with the given state cells.
+type twoInputs[R any] []state.Cell
+
+func (t twoInputs[R]) Cells() []state.Cell { return t }
+func (twoInputs[R]) ProcessLeft(context.Context, *transforms.Keyed[string, int], transforms.Output[int]) error {
+	return nil
+}
+func (twoInputs[R]) ProcessRight(context.Context, *transforms.Keyed[string, R], transforms.Output[int]) error {
+	return nil
+}
+
+// coParDoKeyedCases are cases in which the inputs of a CoParDoKeyed do not fit each other, its function or its options.
+var coParDoKeyedCases = []mistake{
+	{"a nil function", func(p *model.Pipeline) {
+		transforms.CoParDoKeyed[string, int, int, int](somePairs(p), somePairs(p), nil)
+	}},
+	{"a timer without OnTimer", func(p *model.Pipeline) {
+		transforms.CoParDoKeyed(somePairs(p), somePairs(p), twoInputs[int]{state.NewEventTimer("reminder")})
+	}},
+	{"different windows", func(p *model.Pipeline) {
+		left := transforms.Window(somePairs(p), strategy{Windows: minutes})
+		transforms.CoParDoKeyed(left, transforms.Window(somePairs(p), strategy{Windows: sessions}), twoInputs[int]{})
+	}},
+	{"retractions in the right input", func(p *model.Pipeline) {
+		windowed := transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Retracting})
+		transforms.CoParDoKeyed(windowed, transforms.CombinePerKey(windowed, transforms.Sum), twoInputs[int]{})
+	}},
+	{"value state in sessions that only the right input still merges", func(p *model.Pipeline) {
+		windowed := transforms.Window(somePairs(p), strategy{Windows: sessions})
+		transforms.CoParDoKeyed(transforms.CombinePerKey(windowed, transforms.Sum), windowed, twoInputs[int]{state.NewValue[int]("count")})
+	}},
+	{"only one input in time order", func(p *model.Pipeline) {
+		transforms.CoParDoKeyed(transforms.OrderByTime(somePairs(p), nil), somePairs(p), twoInputs[int]{})
+	}},
+	{"a right value that cannot be encoded", func(p *model.Pipeline) {
+		transforms.CoParDoKeyed(somePairs(p), transforms.Create(p, model.KVOf("a", func() {})), twoInputs[func()]{})
+	}},
+	{"inputs of different pipelines", func(p *model.Pipeline) {
+		transforms.CoParDoKeyed(somePairs(p), somePairs(new(model.Pipeline)), twoInputs[int]{})
+	}},
+	{"a LateData for neither input", func(p *model.Pipeline) {
+		var late model.LateData[int]
+		transforms.CoParDoKeyed(somePairs(p), somePairs(p), twoInputs[int]{}, late.To())
+	}},
+}
+
 // stateCellCases are cases with invalid state cell declarations.
 var stateCellCases = []mistake{
 	{"an uninitialized cell", func(p *model.Pipeline) { transforms.ParDoKeyed(somePairs(p), visits{state.Value[int]{}}) }},

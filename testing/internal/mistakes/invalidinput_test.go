@@ -228,6 +228,7 @@ var transformsOfOneInput = map[string]func(c pairs){
 var transformsOfTwoInputs = map[string]func(a, b pairs){
 	"AntiJoin":       func(a, b pairs) { transforms.AntiJoin(a, b) },
 	"CoGroup":        func(a, b pairs) { transforms.CoGroup(a, b, func(string, []int, []int, func(int)) {}) },
+	"CoParDoKeyed":   func(a, b pairs) { transforms.CoParDoKeyed(a, b, twoInputs[int]{state.NewValue[int]("count")}) },
 	"Flatten":        func(a, b pairs) { transforms.Flatten(a, b) },
 	"FullJoin":       func(a, b pairs) { transforms.FullJoin(a, b, joinEither) },
 	"FullJoinWithin": func(a, b pairs) { transforms.FullJoinWithin(a, b, aMinuteAway, joinEither) },

@@ -36,6 +36,7 @@ var topics = map[string][]mistake{
 	"types":                  unencodableTypeCases,
 	"side-inputs":            sideInputCases,
 	"ParDoKeyed":             parDoKeyedCases,
+	"CoParDoKeyed":           coParDoKeyedCases,
 	"stateful-sides":         statefulSideCases,
 	"markers":                markerCases,
 	"ReadAll":                readAllCases,

@@ -22,6 +22,7 @@ func main() {
 		plain(p)
 		grouping(p)
 		stateful(p)
+		statefulOfTwo(p)
 		everyday(p)
 		asking(p)
 		joined(p)
@@ -105,6 +106,34 @@ func (c counting) Process(_ context.Context, e *transforms.Keyed[ParDoKeyedKey, 
 func stateful(p *model.Pipeline) {
 	rows := transforms.Create(p, model.KVOf(ParDoKeyedKey{}, ParDoKeyedValue{}))
 	transforms.ParDoKeyed(rows, counting{state.NewValue[int]("count")})
+}
+
+type (
+	CoParDoKeyedKey   struct{ CoParDoKeyedK string }
+	CoParDoKeyedLeft  struct{ CoParDoKeyedL int64 }
+	CoParDoKeyedRight struct{ CoParDoKeyedR int32 }
+	CoParDoKeyedOut   struct{ CoParDoKeyedO int16 }
+)
+
+type balancing struct{ balance state.Value[int] }
+
+func (b balancing) Cells() []state.Cell { return []state.Cell{b.balance} }
+
+func (b balancing) ProcessLeft(_ context.Context, e *transforms.Keyed[CoParDoKeyedKey, CoParDoKeyedLeft], _ transforms.Output[CoParDoKeyedOut]) error {
+	b.balance.Set(e, b.balance.Get(e)+1)
+	return nil
+}
+
+func (b balancing) ProcessRight(_ context.Context, e *transforms.Keyed[CoParDoKeyedKey, CoParDoKeyedRight], out transforms.Output[CoParDoKeyedOut]) error {
+	b.balance.Set(e, b.balance.Get(e)-1)
+	out.Emit(CoParDoKeyedOut{})
+	return nil
+}
+
+func statefulOfTwo(p *model.Pipeline) {
+	left := transforms.Create(p, model.KVOf(CoParDoKeyedKey{}, CoParDoKeyedLeft{}))
+	right := transforms.Create(p, model.KVOf(CoParDoKeyedKey{}, CoParDoKeyedRight{}))
+	transforms.CoParDoKeyed(left, right, balancing{state.NewValue[int]("balance")})
 }
 
 type (

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/lineage"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
@@ -46,7 +47,11 @@ var builtins = map[string]func(c, windowed pairs){
 		var letters transforms.DeadLetters[model.KV[string, int]]
 		transforms.Async(c, transforms.Calls{AtOnce: 2, Timeout: time.Second}, call, letters.To())
 	},
-	"Changes":         func(c, _ pairs) { transforms.Reshuffle(transforms.Changes(transforms.Table(c))) },
+	"Changes": func(c, _ pairs) { transforms.Reshuffle(transforms.Changes(transforms.Table(c))) },
+	"CoParDoKeyed": func(c, _ pairs) {
+		inOrder := transforms.OrderByTime(c, nil)
+		transforms.CoParDoKeyed(inOrder, inOrder, ignoresBothInputs{})
+	},
 	"CombineGlobally": func(_, w pairs) { transforms.CombineGlobally(transforms.Values(w), transforms.Mean[int]) },
 	"CombineOver": func(c, _ pairs) {
 		transforms.CombineOver(c, transforms.Preceding{Time: time.Hour}, transforms.Max[int])
@@ -88,6 +93,18 @@ var builtins = map[string]func(c, windowed pairs){
 	"MapWith": func(_, w pairs) {
 		transforms.MapWith(w, transforms.AsMap(w), func(model.KV[string, int], transforms.MapView[string, int]) int { return 0 })
 	},
+}
+
+type ignoresBothInputs struct{}
+
+func (ignoresBothInputs) Cells() []state.Cell { return nil }
+
+func (ignoresBothInputs) ProcessLeft(context.Context, *transforms.Keyed[string, int], transforms.Output[int]) error {
+	return nil
+}
+
+func (ignoresBothInputs) ProcessRight(context.Context, *transforms.Keyed[string, int], transforms.Output[int]) error {
+	return nil
 }
 
 // Checkpoints and topics contain Go names: types and fields in schemas, and types and functions in the signatures of

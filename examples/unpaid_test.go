@@ -11,35 +11,49 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
+type (
+	Invoice struct {
+		Order string
+		Cents int
+	}
+	Receipt struct{ Order string }
+)
+
 type paymentDeadline struct {
+	open state.Value[Invoice]
 	paid state.Value[bool]
 	due  state.EventTimer
 }
 
-func (d paymentDeadline) Cells() []state.Cell { return []state.Cell{d.paid, d.due} }
+func (d paymentDeadline) Cells() []state.Cell { return []state.Cell{d.open, d.paid, d.due} }
 
-func (d paymentDeadline) Process(_ context.Context, e *transforms.Keyed[string, bool], _ transforms.Output[string]) error {
-	if isPayment := e.Value; isPayment {
-		d.paid.Set(e, true) // the order may still follow
-		d.due.Clear(e)      // cancels the timer
-	} else if !d.paid.Get(e) {
+func (d paymentDeadline) ProcessLeft(_ context.Context, e *transforms.Keyed[string, Invoice], _ transforms.Output[Invoice]) error {
+	if !d.paid.Get(e) {
+		d.open.Set(e, e.Value)
 		d.due.Set(e, e.Timestamp.Add(15*time.Minute))
 	}
 	return nil
 }
 
-func (d paymentDeadline) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
-	out.Emit(f.Key)
+func (d paymentDeadline) ProcessRight(_ context.Context, e *transforms.Keyed[string, Receipt], _ transforms.Output[Invoice]) error {
+	d.paid.Set(e, true) // the invoice may still follow
+	d.open.Clear(e)
+	d.due.Clear(e) // cancels the timer
 	return nil
 }
 
-// unpaidOrders returns the IDs of the orders that have no payment within 15 minutes. Both inputs contain order IDs.
-func unpaidOrders(orders, payments model.PCollection[string]) model.PCollection[string] {
-	events := transforms.Flatten(
-		transforms.Map(orders, func(id string) model.KV[string, bool] { return model.KVOf(id, false) }),
-		transforms.Map(payments, func(id string) model.KV[string, bool] { return model.KVOf(id, true) }),
-	)
-	return transforms.ParDoKeyed(transforms.OrderByTime(events, nil), paymentDeadline{
+func (d paymentDeadline) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[Invoice]) error {
+	out.Emit(d.open.Get(f))
+	d.open.Clear(f)
+	return nil
+}
+
+// unpaidOrders returns the invoices that have no receipt within 15 minutes.
+func unpaidOrders(invoices model.PCollection[Invoice], receipts model.PCollection[Receipt]) model.PCollection[Invoice] {
+	left := transforms.KeyBy(invoices, func(i Invoice) string { return i.Order })
+	right := transforms.KeyBy(receipts, func(r Receipt) string { return r.Order })
+	return transforms.CoParDoKeyed(transforms.OrderByTime(left, nil), transforms.OrderByTime(right, nil), paymentDeadline{
+		open: state.NewValue[Invoice]("open"),
 		paid: state.NewValue[bool]("paid", state.ExpireAfterEventTime(time.Hour)),
 		due:  state.NewEventTimer("due"),
 	})
@@ -48,14 +62,15 @@ func unpaidOrders(orders, payments model.PCollection[string]) model.PCollection[
 func TestUnpaidOrders(t *testing.T) {
 	at := streamtest.At // a time after midnight
 	var p model.Pipeline
-	orders := streamtest.NewStream[string](&p).
-		Add(at(time.Minute), "prepaid", "paid", "at the deadline", "never paid").
+	invoices := streamtest.NewStream[Invoice](&p).
+		Add(at(time.Minute), Invoice{"prepaid", 100}, Invoice{"paid", 200}).
+		Add(at(time.Minute), Invoice{"at the deadline", 300}, Invoice{"never paid", 400}).
 		End()
-	payments := streamtest.NewStream[string](&p).
-		Add(at(0), "prepaid").
-		Add(at(5*time.Minute), "paid").
-		Add(at(16*time.Minute), "at the deadline").
+	receipts := streamtest.NewStream[Receipt](&p).
+		Add(at(0), Receipt{"prepaid"}).
+		Add(at(5*time.Minute), Receipt{"paid"}).
+		Add(at(16*time.Minute), Receipt{"at the deadline"}).
 		End()
 
-	streamtest.Collect(t, unpaidOrders(orders, payments)).Want(t, "at the deadline", "never paid")
+	streamtest.Collect(t, unpaidOrders(invoices, receipts)).Want(t, Invoice{"at the deadline", 300}, Invoice{"never paid", 400})
 }

@@ -2,6 +2,7 @@ package runnertest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,7 @@ var allRecipes = []recipe{
 		})
 		return asText(transforms.Filter(transforms.EachPane(onTime), func(r row) bool { return r != row{} }))
 	}},
+	{"LongRides", true, func(events, _ rows) []rows { return asText(recipes.LongRides(rideEvents(events))) }},
 	{"PerMinute", false, func(events, _ rows) []rows {
 		durations := transforms.Map(events, func(r row) model.KV[string, time.Duration] { return model.KVOf(r.Key, time.Duration(r.Value)) })
 		return asText(recipes.PerMinute(durations))
@@ -65,6 +67,11 @@ var allRecipes = []recipe{
 		return asText(recipes.Revenue(transforms.Map(transforms.Table(events), func(r row) model.KV[string, recipes.Purchase] {
 			return model.KVOf(r.Key, recipes.Purchase{Category: "tea", Cents: r.Value, PlacedAt: second(r.Value).Time()})
 		})))
+	}},
+	{"RidesAndFares", true, func(events, updates rows) []rows {
+		fares := transforms.Map(updates, func(r row) recipes.Fare { return recipes.Fare{Ride: r.Key, Cents: r.Value} })
+		paid, unpaid, stray := recipes.RidesAndFares(rideEvents(events), fares)
+		return slices.Concat(asText(paid), asText(unpaid), asText(stray))
 	}},
 	{"Spending", false, func(events, _ rows) []rows { return asText(recipes.Spending(events)) }},
 	{"Today", false, func(events, _ rows) []rows { return asText(recipes.Today(events, time.UTC)) }},
@@ -88,6 +95,12 @@ func clicks(events rows) model.PCollection[recipes.Click] {
 			return recipes.Click{User: r.Key, Page: recipes.LogOut}
 		}
 		return recipes.Click{User: r.Key, Page: "/"}
+	})
+}
+
+func rideEvents(events rows) model.PCollection[recipes.RideEvent] {
+	return transforms.Map(events, func(r row) recipes.RideEvent {
+		return recipes.RideEvent{Ride: r.Key, Driver: fmt.Sprint(r.Value), IsEnd: r.Value > 600}
 	})
 }
 

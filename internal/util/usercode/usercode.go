@@ -7,7 +7,7 @@ const modulePath = "github.com/millrace/millrace"
 
 // userCodePackages lists the packages of this module that count as user code, so that their construction errors point at
 // their own lines.
-var userCodePackages = []string{"/examples/", "/cmd/", "/testing/nexmark", "/internal/testutil/faultapp"}
+var userCodePackages = []string{"/examples/", "/cmd/", "/testing/nexmark", "/internal/nexmark/", "/internal/testutil/faultapp"}
 
 // InLibrary reports whether function, defined in file, belongs to this library.
 func InLibrary(function, file string) bool {

@@ -63,6 +63,8 @@ type Input struct {
 	// Type is the type of the values. For a SQL table it is nil, and a value is a string with a JSON object of Columns.
 	Type    reflect.Type
 	Columns []string
+	// Fields returns the columns that take the keys of raw JSON records. It may be nil.
+	Fields func() []Field
 	// Convert returns a pointer to the element for a pointer to a value.
 	Convert func(ctx context.Context, value any, deletes bool) (any, error)
 	// Load replaces Convert if each element has all rows of the table. It receives all changes so far.

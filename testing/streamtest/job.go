@@ -36,6 +36,9 @@ import (
 // The job starts with the first step, and a step returns when the job has processed it. If the job fails, so does the test,
 // except within [Job.WantError]. A connector that is not replaced is an error, unless it uses only local files or memory.
 //
+// A data warning or a dropped late element fails the test, except within [Job.WantWarning] or [Job.WantDropped]. So does a JSON
+// key of the raw records that nothing takes, if it could belong to a field or column that is never set.
+//
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
 // sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations] and
 // [CheckContracts].
@@ -56,6 +59,8 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	if o.varyScripts != nil {
 		config.Interceptors = append(config.Interceptors, recorder)
 	}
+	keys := new(scriptedjob.KeyChecker)
+	config.Interceptors = append(config.Interceptors, keys)
 	running, err := scriptedjob.New(t, config)
 	if err != nil {
 		t.Fatal(err)
@@ -64,11 +69,13 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 
 	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build, ServerColumns: o.serverColumns}}
 	j.played = variations.Script{Start: start, Date: start, FirstRun: firstRun, Except: o.mayVary}
+	j.reported = map[scriptedjob.Subject]bool{}
 	script(j)
 	j.startOnce()
 	if j.played.Version.Build == nil { // the script expects every start to fail
 		return
 	}
+	report(t, keys.CheckKeys(running, j.played.Steps))
 	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) && hasRetractions(running.Pipeline()) {
 		report(t, checkTables(t, j.played))
 	}
@@ -103,6 +110,9 @@ type Job struct {
 	hasStarted, isDown bool
 	// caught is not nil within WantError.
 	caught *error
+	// expectations has the enclosing calls of WantWarning and WantDropped. reported has the notices that have failed the test.
+	expectations []*expectation
+	reported     map[scriptedjob.Subject]bool
 }
 
 // Now returns the time of the job's clock.
@@ -225,7 +235,9 @@ func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoint
 	}
 
 	j.played.FirstRun.Start(j.running, v)
-	if err := j.running.Start(v, options); err != nil {
+	err := j.running.Start(v, options)
+	j.checkNotices()
+	if err != nil {
 		j.fail("the job failed at its start", err)
 		return
 	}
@@ -262,7 +274,9 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 func (j *Job) do(s scriptedjob.Step) {
 	j.t.Helper()
 	j.played.FirstRun.Do(s)
-	if err := j.running.Do(s); err != nil {
+	err := j.running.Do(s)
+	j.checkNotices()
+	if err != nil {
 		j.fail("the job failed", err)
 	}
 }

@@ -66,6 +66,9 @@ type Job struct {
 	readings     map[*scripted.Record]Reading
 	raised       map[string]model.Timestamp // by the declared name
 
+	// These are the counts at the latest checkpoint, and at the latest call of TakeNotices.
+	storedNotices, takenNotices noticeCounts
+
 	version Version
 	process *process // the latest one, which may have exited
 }
@@ -125,7 +128,7 @@ func (j *Job) Start(v Version, options direct.Checkpoints) error {
 	if err != nil {
 		return err
 	}
-	next := &process{job: j, pipeline: p}
+	next := &process{job: j, pipeline: p, restoredNotices: j.storedNotices}
 	if err := errors.Join(next.replaceSources(v), next.replaceSinks(v)); err != nil {
 		return err
 	}

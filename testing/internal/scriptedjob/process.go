@@ -26,6 +26,9 @@ type process struct {
 	// ops has the transforms of all tasks.
 	ops []*engine.Op
 
+	restoredNotices noticeCounts
+	timeWatcher
+
 	timers env.Timers
 	// until is the time to which the current step advances. requested is the action that it still needs, or env.Wait.
 	until     time.Duration
@@ -121,6 +124,7 @@ func (p *process) Next(choices env.SchedulingChoices) (env.Action, error) {
 		return env.Action{}, nil
 	case choices.Phase == env.BarrierComplete:
 		j.lastCheckpoint = j.elapsed
+		j.storedNotices = p.totalNotices()
 		j.stored = resolved.RecordOf(p.pipeline)
 		j.stored.Names = lists.Map(p.inputs, func(in *input) string { return in.node.Name })
 		return env.Action{Do: env.CommitCheckpoint}, nil
@@ -176,7 +180,7 @@ func (p *process) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 		p.ops = append(p.ops, op)
 	}
 	var watchers []func(*model.Meta, any)
-	for _, i := range p.job.config.Interceptors {
+	for _, i := range append([]engine.Interceptor{&p.timeWatcher}, p.job.config.Interceptors...) {
 		if watch := i.WatchOutput(op, port); watch != nil {
 			watchers = append(watchers, watch)
 		}

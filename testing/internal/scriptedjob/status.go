@@ -22,14 +22,8 @@ func (j *Job) Status() string {
 		}
 	}
 
-	dropped := map[*model.Node]int64{}
-	for _, op := range j.process.ops {
-		dropped[op.Node] += op.Counts.Dropped
-	}
-	for _, n := range j.Pipeline().Nodes() {
-		if dropped[n] > 0 {
-			fmt.Fprintf(&b, "  %v: %s has dropped %s as too late\n", n.Site, n.Name, plural.Format(dropped[n], "element"))
-		}
+	for _, n := range j.process.drops() {
+		fmt.Fprintf(&b, "  %v\n", n)
 	}
 	return b.String()
 }

@@ -17,7 +17,7 @@ import (
 
 // ScriptedInput returns the description of a table, without a conversion.
 func ScriptedInput(t *script.Table) scripted.Input {
-	return scripted.Input{Name: t.Name, Columns: Names(t)}
+	return scripted.Input{Name: t.Name, Columns: Names(t), Fields: func() []scripted.Field { return scriptedFields(t) }}
 }
 
 func scriptedRow(t *script.Table, object any) (row value.Row, err error) {

@@ -108,6 +108,10 @@ type Output struct {
 	KeyColumns []string
 	// SkipsCommits is set if a row is visible at once, and is written again after a crash.
 	SkipsCommits bool
+	// Encode may be nil. It and FieldTag are taken only from an [OutputSink].
+	Encode Encoder
+	// FieldTag is the key of the struct tag, such as "db", if the sink writes only the exported fields of a row.
+	FieldTag string
 	// JSON is set for a SQL table. It returns a row as an object of Columns.
 	JSON    func(row any) string
 	Columns []string

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
@@ -341,6 +342,9 @@ func (s *tableSink[T]) AppendKey(dst []byte, v *T) []byte {
 
 // CheckElement implements [rejects.Checker].
 func (s *tableSink[T]) CheckElement(ctx context.Context, v T) error {
+	if scripted.IsOffline(ctx) {
+		return s.checkWithoutTable(&v)
+	}
 	_, err := s.encodeForCurrentTable(ctx, &v)
 	return err
 }

@@ -126,10 +126,18 @@ func (t *table) marshalRow(v any) ([]byte, error) {
 	return escapeReplacedBytes(object, reflect.ValueOf(v)), nil
 }
 
-func encodeObject(t *table, keyColumns []string, object []byte) (record, error) {
+func keyOfObject(object []byte, keyColumns []string) ([]byte, error) {
 	key, missing := appendKey(nil, object, keyColumns)
 	if missing != "" {
-		return record{}, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
+		return nil, fmt.Errorf("the row lacks the key column %s; add a field for it, without omitempty", missing)
+	}
+	return key, nil
+}
+
+func encodeObject(t *table, keyColumns []string, object []byte) (record, error) {
+	key, err := keyOfObject(object, keyColumns)
+	if err != nil {
+		return record{}, err
 	}
 	members, err := t.columns.appendMembers(make([]byte, 0, len(object)+16), object)
 	if err != nil {

@@ -63,7 +63,7 @@ func planOutput(row reflect.Type, path string, opts WriteOptions) (out *filesink
 	}
 	comma, commaErr := separatorByte(opts.Comma, wording.Go)
 	out = &filesink.Files{
-		Name: "csvio", Path: path, Format: dialect{comma: comma, quote: '"', timeDefaults: timeDefaults{zone: opts.Zone}}.String(), Err: errors.Join(err, commaErr),
+		Name: "csvio", FieldTag: "csv", Path: path, Format: dialect{comma: comma, quote: '"', timeDefaults: timeDefaults{zone: opts.Zone}}.String(), Err: errors.Join(err, commaErr),
 		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},
 	}
 	if out.Err != nil {

@@ -61,7 +61,7 @@ func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T
 func planOutput(row reflect.Type, path string, opts WriteOptions) (*filesink.Files, *jsondecode.Shape) {
 	s, err := jsondecode.ShapeOf(row, true)
 	out := &filesink.Files{
-		Name: "jsonio", Path: path, Format: "JSON lines", Err: err,
+		Name: "jsonio", FieldTag: "json", Path: path, Format: "JSON lines", Err: err,
 		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},
 	}
 	if opts.Array {

@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"regexp"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
@@ -41,6 +45,9 @@ func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
 	for _, h := range r.Headers {
 		size += headerOverheadBytes + len(h.Key) + len(h.Value)
 	}
+	if scripted.IsOffline(ctx) {
+		return checkBufferable(out)
+	}
 	if size <= 512 || s.checkedLimits.IsCached(out.Topic) && size <= min(int(s.checkedLimits.Limit(out.Topic)), maxBufferedBytes) { // the client never applies a limit below 512
 		return nil
 	}
@@ -60,6 +67,14 @@ func (s *topicSink) CheckElement(ctx context.Context, r Record) error {
 	}
 	return fmt.Errorf("kafkaio: the record has up to %d bytes with its framing, but the limit for topic %s is %d; "+
 		"shrink the record, or raise the topic's max.message.bytes and grant DESCRIBE_CONFIGS on the topic", size, out.Topic, limit)
+}
+
+// checkBufferable returns an error for a record that exceeds the limit of every topic.
+func checkBufferable(r *kgo.Record) error {
+	if size := kafkautil.BatchBytes(r); size > maxBufferedBytes {
+		return fmt.Errorf("kafkaio: the record with the key %.40q has %d bytes with its framing, but the sink allows %d; shrink the record", r.Key, size, maxBufferedBytes)
+	}
+	return nil
 }
 
 // CanDelete reports whether the sink can write a tombstone for r. An error is a fault that r did not cause.

@@ -3,12 +3,12 @@ package kafkaio
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/internal/scripted"
+	"github.com/millrace/millrace/io/internal/rejects"
 	"github.com/millrace/millrace/model"
 )
 
@@ -33,7 +33,7 @@ func (s *topicSource) emitScripted(_ context.Context, p *scripted.Partition, off
 
 // ScriptedOutput implements [scripted.OutputSink]. With Upserts, the rows are those of a compacted topic.
 func (s *topicSink) ScriptedOutput() (scripted.Output, error) {
-	out := scripted.Output{SkipsCommits: s.AtLeastOnce}
+	out := scripted.Output{SkipsCommits: s.AtLeastOnce, Encode: s.encodeScripted}
 	if !s.Upserts {
 		return out, nil
 	}
@@ -43,11 +43,26 @@ func (s *topicSink) ScriptedOutput() (scripted.Output, error) {
 		}
 		return nil, element
 	}
-	out.Key = func(row any) (string, error) {
-		if row.(*Record).Key == nil {
-			return "", errors.New("kafkaio: the record has no key, which Upserts requires; set Record.Key")
-		}
-		return string(s.AppendKey(nil, row.(*Record))), nil
-	}
 	return out, nil
+}
+
+// encodeScripted is the [scripted.Encoder]. It omits the size limit and the retention of the topic.
+func (s *topicSink) encodeScripted(m *model.Meta, element any) (*scripted.Record, error) {
+	r := element.(*Record)
+	out, err := s.toClientRecord(r, m)
+	if err == nil {
+		err = cmp.Or(checkTopicName(out.Topic), checkBufferable(out))
+	}
+	if err != nil {
+		return nil, rejects.WithRemedy(err)
+	}
+
+	if chosen := s.chosenTimestamp(r, m); !chosen.IsZero() {
+		out.Timestamp = chosen
+	}
+	message := &scripted.Record{Time: model.TimestampOf(out.Timestamp), Topic: out.Topic, Key: out.Key, Value: out.Value, Headers: map[string]string{}}
+	for _, h := range out.Headers {
+		message.Headers[h.Key] = string(h.Value)
+	}
+	return message, nil
 }

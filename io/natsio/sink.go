@@ -46,10 +46,16 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 	}
 	limit := &payloadLimit{server: opts.Server}
 	subjects := &subjectLimit{server: opts.Server}
+	checkSize := func(subject string, bodyBytes int) error {
+		if err := subjects.check(subject); err != nil {
+			return err
+		}
+		return limit.check(subject, bodyBytes)
+	}
 	return &broker.Sink[T]{
 		Target: broker.Target{
 			Name: "natsio", Destination: "NATS JetStream", Address: opts.Server.address(), Err: err,
-			CheckSize:  limit.check,
+			CheckSize: checkSize, AsksForLimits: true,
 			Duplicates: "after a failure, messages are republished with the same Nats-Msg-Id: exactly once if the job recovers within the stream's duplicate window",
 			Connect: func(context.Context) (broker.Publisher, error) {
 				js, err := opts.Server.connect()
@@ -62,7 +68,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 			if !validSubject(subject, false) {
 				return "", fmt.Errorf("invalid subject %q; it must have no whitespace, wildcards or empty tokens", subject)
 			}
-			return subject, subjects.check(subject)
+			return subject, nil
 		},
 	}
 }

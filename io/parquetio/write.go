@@ -108,7 +108,7 @@ func newSink[T any](path string, opts WriteOptions) *filesink.Sink[T] {
 // planOutput returns the output file configuration and the row encoder.
 func planOutput(row reflect.Type, path string, o WriteOptions) (*filesink.Files, fieldEncoder) {
 	out := &filesink.Files{
-		Name: "parquetio", Path: path, Format: "Parquet",
+		Name: "parquetio", FieldTag: "parquet", Path: path, Format: "Parquet",
 		Options: filesink.Options{
 			Suffix: cmp.Or(o.Suffix, ".parquet"), Shards: o.Shards, Compression: compression.None,
 			Overwrite: o.Overwrite, MaxFileBytes: o.MaxFileBytes, MaxOpenFiles: o.MaxOpenFiles,

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/scripted"
+	"github.com/millrace/millrace/model"
 )
 
 // ScriptedOutput implements [scripted.OutputSink].
@@ -12,11 +13,13 @@ func (s *typedSink[T]) ScriptedOutput() (scripted.Output, error) { return s.data
 //go:noinline
 func (d *database) scriptedOutput() (scripted.Output, error) {
 	out := scripted.Output{Name: d.name}
+	out.Encode = func(_ *model.Meta, element any) (*scripted.Record, error) { return nil, d.checkScripted(element) }
 	u := d.upserter
 	if u == nil { // only the user's function knows what becomes of an element
 		return out, nil
 	}
 	out.Type = u.row.Type
+	out.FieldTag = "db"
 	out.Rows = func(element any) (removed, added any) {
 		if d.isChangelog {
 			removed = d.rowOf(element, oldSide).row

@@ -201,7 +201,9 @@ func castArrays(columns []dbcatalog.Column, typeOf func(dbcatalog.Column) string
 
 // checkConversion converts the new row of an element before a checkpoint has it. Afterwards, a row that cannot be
 // converted would fail every commit, and no edit of the program could remove it.
-func (d *database) checkConversion(ctx context.Context, keys *upsertPlan, element any) (err error) {
+//
+// The function judge decides on a value of a field that the standard converter has rejected with the given error.
+func (d *database) checkConversion(keys *upsertPlan, element any, judge func(field int, v any, standardErr error) error) (err error) {
 	defer catchFailure(&err)
 	row := d.rowOf(element, newSide).row
 	for i := 0; row != nil && i < len(keys.fields); i++ {
@@ -213,7 +215,7 @@ func (d *database) checkConversion(ctx context.Context, keys *upsertPlan, elemen
 		v := keys.fieldValue(row, i)
 		_, err := driver.DefaultParameterConverter.ConvertValue(v)
 		if _, isValuer := v.(driver.Valuer); err != nil && !isValuer {
-			err = d.askDriver(ctx, i, v)
+			err = judge(i, v, err)
 		}
 		if err != nil {
 			return fmt.Errorf("converting the field %s: %w; convert it in the pipeline, give its type a Value method, or change the type of its column", keys.fields[i].name, err)

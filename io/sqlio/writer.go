@@ -46,7 +46,8 @@ func (w *writer) Write(ctx context.Context, v any, m *model.Meta) error {
 		}
 	}
 	if w.fields != nil {
-		if err := w.sink.checkConversion(ctx, w.fields, v); err != nil {
+		askDriver := func(field int, v any, _ error) error { return w.sink.askDriver(ctx, field, v) }
+		if err := w.sink.checkConversion(w.fields, v, askDriver); err != nil {
 			return w.sink.wrap(err)
 		}
 	}

@@ -21,7 +21,11 @@ type Sink[T any] struct{ output *jobOutput }
 // ReplaceSink replaces the sink, ForEach or Print with the given [model.Name], a database sink by its own name, or a SQL table.
 //
 // T is the type of the sink's rows. For a SQL table, it is a struct with fields for some of the columns, or string for JSON
-// objects. Rows are compared as by [Capture].
+// objects. Rows are compared as by [Capture]. The JSON objects of a SQL table, and those in the values of Kafka records, are
+// compared as values: the order of keys, and the spelling of numbers and RFC 3339 times, do not matter.
+//
+// The program's sink still encodes each row, and makes the checks that need no server. The job also fails if a row has a value in
+// an unexported field that the sink omits, unless the field has a tag such as `db:"-"` or `json:"-"`.
 func ReplaceSink[T any](j *Job, name string, opts ...gocmp.Option) *Sink[T] {
 	return &Sink[T]{j.replaceSink(name, reflect.TypeFor[T](), opts)}
 }
@@ -69,7 +73,11 @@ func (o *jobOutput) rows() []any {
 
 func (o *jobOutput) want(t testing.TB, want []any) {
 	t.Helper()
-	missing, extra, matched := o.values.matchValues(want, o.rows())
+	got := o.rows()
+	d := o.job.running.Destination(o.name)
+	spellings := jsonSpellings{}
+	got = spellings.unify(got, d.IsSQL())
+	missing, extra, matched := o.values.matchValues(spellings.unify(want, d.IsSQL()), got)
 	if len(missing)+len(extra) == 0 {
 		return
 	}
@@ -79,8 +87,8 @@ func (o *jobOutput) want(t testing.TB, want []any) {
 	o.values.writeValueDiff(&b, "wanted", "committed", missing, extra, matched)
 	b.WriteString("\n")
 
-	d := o.job.running.Destination(o.name)
 	overwritten, _ := d.Overwritten(o.values.valueType) // only a hint
+	overwritten = spellings.unify(overwritten, d.IsSQL())
 	if _, _, lost := o.values.matchValues(missing, overwritten); len(lost) > 0 {
 		key := "key"
 		if columns := d.KeyColumns(); columns != nil {

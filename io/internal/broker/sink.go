@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/internal/commitbuffer"
@@ -68,6 +69,8 @@ type Target struct {
 	Err         error                                   // an error in the configuration
 	CheckSize   func(route string, bodyBytes int) error // may be nil
 	Connect     func(context.Context) (Publisher, error)
+	// AsksForLimits is set if CheckSize may contact the broker. Route and Marshal must not.
+	AsksForLimits bool
 
 	// published maps the token of each batch in a failed commit to the number of its messages that the broker
 	// acknowledged. A retry skips those messages; otherwise a large commit might never succeed.
@@ -111,7 +114,7 @@ func (s *Sink[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	encode := func(v any) (record, error) { return s.encode(*v.(*T)) }
+	encode := func(v any) (record, error) { return s.encode(*v.(*T), false) }
 	return commitbuffer.Typed[T](&writer{Writer: codec.Writer(), encode: encode}), nil
 }
 
@@ -129,19 +132,19 @@ func (w *writer) Write(ctx context.Context, v any, m *model.Meta) (err error) {
 }
 
 // CheckElement implements [rejects.Checker].
-func (s *Sink[T]) CheckElement(_ context.Context, v T) error {
-	_, err := s.encode(v)
+func (s *Sink[T]) CheckElement(ctx context.Context, v T) error {
+	_, err := s.encode(v, scripted.IsOffline(ctx))
 	return err
 }
 
-func (s *Sink[T]) encode(v T) (r record, err error) {
+func (s *Sink[T]) encode(v T, isOffline bool) (r record, err error) {
 	if r.Route, err = s.Route(v); err != nil {
 		return r, s.wrapError(err)
 	}
 	if r.Data, err = s.Marshal(v); err != nil {
 		return r, fmt.Errorf("%s: encoding a message: %w", s.Name, err)
 	}
-	if s.CheckSize != nil {
+	if s.CheckSize != nil && !(isOffline && s.AsksForLimits) {
 		err = s.CheckSize(r.Route, len(r.Data))
 	}
 	return r, s.wrapError(err)

@@ -57,6 +57,8 @@ type Files struct {
 	Options Options
 	// Format describes the element format; "" means lines.
 	Format string
+	// FieldTag is the key of the struct tag, such as "json", if the format has the exported fields of a row.
+	FieldTag string
 	// Header is written at the start of each file.
 	Header []byte
 	// HasOtherColumns, if not nil, reports whether the start of a file without column names has another number of columns.

@@ -154,6 +154,9 @@ func (d *Destination) removeFirst(matches func(*row) bool) {
 // HasKeys reports whether a row replaces the one with its key.
 func (d *Destination) HasKeys() bool { return d.description.Key != nil }
 
+// IsSQL reports whether the destination is a SQL table.
+func (d *Destination) IsSQL() bool { return d.description.JSON != nil }
+
 // KeyColumns names the key, if the sink knows its columns.
 func (d *Destination) KeyColumns() []string { return d.description.KeyColumns }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -55,7 +56,7 @@ func (p *process) start(options direct.Checkpoints) error {
 		runner.Checkpoints = options
 		runner.Checkpoints.Dir = "/state"
 	}
-	ctx := engine.WithInterceptor(env.WithDriver(context.Background(), p), p)
+	ctx := engine.WithInterceptor(env.WithDriver(scripted.WithOffline(context.Background()), p), p)
 
 	p.until = p.job.elapsed
 	p.job.lastCheckpoint = p.job.elapsed

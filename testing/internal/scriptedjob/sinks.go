@@ -56,7 +56,9 @@ func outputOf(n *model.Node) (out *output, err error) {
 	switch annotated := annotationsOf[scripted.Output](n); {
 	case annotated == nil:
 	case annotated[0].Rows != nil:
+		own := *d
 		*d = annotated[0]
+		d.Encode, d.FieldTag = own.Encode, own.FieldTag
 	default: // a SQL table adds its names to the sink's own description
 		table := annotated[0]
 		d.Name, d.Columns, d.KeyColumns, d.JSON = table.Name, table.Columns, table.KeyColumns, table.JSON
@@ -254,7 +256,10 @@ type writer struct {
 }
 
 func (w *writer) Write(m *model.Meta, element any) error {
-	c, err := w.sink.changeOf(m, element)
+	c, err := w.sink.encode(m, element)
+	if errors.Is(err, scripted.ErrOmitted) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,16 @@ type typedWriter[T any] struct {
 	key, row []byte
 }
 
-func (w *typedWriter[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
+func (w *typedWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
+	err := w.encode(v, m)
+	if err == nil {
+		err = w.write(w.key, w.row)
+	}
+	return w.sink.wrap(err)
+}
+
+// encode sets w.key and w.row.
+func (w *typedWriter[T]) encode(v *T, m *model.Meta) (err error) {
 	w.row = w.row[:0]
 	keyed := len(w.sink.opts.Key) > 0
 	if keyed {
@@ -74,8 +83,5 @@ func (w *typedWriter[T]) Write(_ context.Context, v *T, m *model.Meta) (err erro
 	if err == nil && !(keyed && m.Pane.Retraction) {
 		w.row, err = w.sink.format.AppendRow(w.row, v)
 	}
-	if err == nil {
-		err = w.write(w.key, w.row)
-	}
-	return w.sink.wrap(err)
+	return err
 }

@@ -1,0 +1,26 @@
+package scripted
+
+import (
+	"context"
+	"errors"
+
+	"github.com/millrace/millrace/model"
+)
+
+// An Encoder converts a pointer to an element as the sink's writer does, and makes those of its checks that need no server. The
+// result is the message that the sink would send, or nil if the sink does not send messages.
+type Encoder func(m *model.Meta, element any) (*Record, error)
+
+// ErrOmitted is the error of an [Encoder] for an element that the sink skips.
+var ErrOmitted = errors.New("the sink skips the element")
+
+type offlineKey struct{}
+
+// WithOffline returns the context of a job whose sinks are replaced.
+func WithOffline(ctx context.Context) context.Context {
+	return context.WithValue(ctx, offlineKey{}, true)
+}
+
+// IsOffline reports whether the sinks are replaced. The check for a sink's dead letters, which stays in the pipeline, must then
+// omit what needs a server.
+func IsOffline(ctx context.Context) bool { return ctx.Value(offlineKey{}) != nil }

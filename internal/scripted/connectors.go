@@ -108,8 +108,10 @@ type Output struct {
 	KeyColumns []string
 	// SkipsCommits is set if a row is visible at once, and is written again after a crash.
 	SkipsCommits bool
-	// Encode may be nil. It and FieldTag are taken only from an [OutputSink].
+	// Encode may be nil. It, Log and FieldTag are taken only from an [OutputSink].
 	Encode Encoder
+	// Log is set if Encode returns messages.
+	Log *Log
 	// FieldTag is the key of the struct tag, such as "db", if the sink writes only the exported fields of a row.
 	FieldTag string
 	// JSON is set for a SQL table. It returns a row as an object of Columns.

@@ -11,6 +11,19 @@ import (
 // result is the message that the sink would send, or nil if the sink does not send messages.
 type Encoder func(m *model.Meta, element any) (*Record, error)
 
+// A Log describes how the messages of a sink reach a source.
+type Log struct {
+	// Partition returns one of n partitions, or false if any will do. It may be nil.
+	Partition func(r *Record, n int) (int, bool)
+	// HasSeveralTopics is set if each message has its own topic, so that a source may read only some of them.
+	HasSeveralTopics bool
+	// StampsAtCommit is set if the receiver assigns the time of a message.
+	StampsAtCommit bool
+}
+
+// A TopicSource is a [MessageSource] that reads only some topics.
+type TopicSource interface{ ReadsTopic(name string) bool }
+
 // ErrOmitted is the error of an [Encoder] for an element that the sink skips.
 var ErrOmitted = errors.New("the sink skips the element")
 

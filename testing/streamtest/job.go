@@ -70,6 +70,7 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build, ServerColumns: o.serverColumns}}
 	j.played = variations.Script{Start: start, Date: start, FirstRun: firstRun, Except: o.mayVary}
 	j.reported = map[scriptedjob.Subject]bool{}
+	defer func() { j.isClosed = true }()
 	script(j)
 	j.startOnce()
 	if j.played.Version.Build == nil { // the script expects every start to fail
@@ -107,7 +108,10 @@ type Job struct {
 	// played has the input so far, and the last version that has started.
 	played variations.Script
 
-	hasStarted, isDown bool
+	// connections has those from and to the job; see [Connect].
+	connections []*connection
+
+	hasStarted, isDown, isClosed bool
 	// caught is not nil within WantError.
 	caught *error
 	// expectations has the enclosing calls of WantWarning and WantDropped. reported has the notices that have failed the test.
@@ -126,7 +130,9 @@ func (j *Job) Elapse(d time.Duration) {
 	if d < 0 || d > century {
 		j.t.Fatalf("Elapse(%v) must be between 0 and a century", d)
 	}
-	j.input(scriptedjob.Step{Kind: scriptedjob.Elapse, Duration: d}, "elapse "+d.String())
+	if rest := j.elapseWithLoops(d); rest > 0 || d == 0 {
+		j.input(scriptedjob.Step{Kind: scriptedjob.Elapse, Duration: rest}, "elapse "+rest.String())
+	}
 }
 
 // Checkpoint takes a checkpoint, after which the sinks commit.
@@ -153,6 +159,7 @@ func (j *Job) Stop() {
 // End ends all sources. Every window and event-time timer fires, the sinks commit, and the job finishes.
 func (j *Job) End() {
 	j.t.Helper()
+	j.endLoops()
 	j.control("End", scriptedjob.End)
 }
 
@@ -244,6 +251,7 @@ func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoint
 	j.isDown = false
 	j.next.Build = build
 	j.played.Version = v
+	j.deliverMessages()
 }
 
 // control performs a step that needs a process.
@@ -265,20 +273,32 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 		}
 	}
 	if j.caught == nil || s.Kind == scriptedjob.Elapse {
-		s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.Steps)+1, text)
-		j.played.Steps = append(j.played.Steps, s)
+		s = j.record(s, text)
 	}
 	j.do(s)
+}
+
+// record labels a step, and keeps it for the variations.
+func (j *Job) record(s scriptedjob.Step, text string) scriptedjob.Step {
+	s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.Steps)+1, text)
+	j.played.Steps = append(j.played.Steps, s)
+	return s
 }
 
 func (j *Job) do(s scriptedjob.Step) {
 	j.t.Helper()
 	j.played.FirstRun.Do(s)
-	err := j.running.Do(s)
+	j.finishStep(j.running.Do(s))
+}
+
+// finishStep takes the job's error.
+func (j *Job) finishStep(err error) {
+	j.t.Helper()
 	j.checkNotices()
 	if err != nil {
 		j.fail("the job failed", err)
 	}
+	j.deliverMessages()
 }
 
 func (j *Job) hasCaught() bool { return j.caught != nil && *j.caught != nil }

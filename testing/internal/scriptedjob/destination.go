@@ -25,6 +25,9 @@ type Destination struct {
 	// byKey has the rows that were written to each key and not removed. The last one has overwritten the others.
 	byKey map[string][]*row
 
+	// log has all committed messages, including those that compaction would remove.
+	log []*scripted.Record
+
 	prepared    [][]change // an entry is nil once it is committed
 	uncommitted int
 }
@@ -37,7 +40,10 @@ type row struct {
 }
 
 // A change removes a row, adds one, or both.
-type change struct{ removed, added *row }
+type change struct {
+	removed, added *row
+	message        *scripted.Record // nil unless the sink sends messages
+}
 
 func (o *output) changeOf(m *model.Meta, element any) (c change, err error) {
 	var removed, added any
@@ -116,6 +122,9 @@ func (d *Destination) commit(batch int) {
 }
 
 func (d *Destination) apply(c change) {
+	if c.message != nil && d.SendsMessages() {
+		d.publish(c.message)
+	}
 	if c.removed != nil {
 		d.remove(c.removed)
 	}

@@ -21,6 +21,7 @@ func (o *output) encode(m *model.Meta, element any) (c change, err error) {
 		}
 	}
 	c, err = o.changeOf(m, element)
+	c.message = detach(message)
 
 	// Only a test that reads the sink can mistake its rows for those of the destination.
 	if err != nil || c.added == nil || o.declaredAs == "" {

@@ -23,6 +23,7 @@ type process struct {
 	job      *Job
 	pipeline *model.Pipeline
 	inputs   []*input
+	outputs  []*output
 	readers  []*reader
 	// ops has the transforms of all tasks.
 	ops []*engine.Op
@@ -34,6 +35,8 @@ type process struct {
 	// until is the time to which the current step advances. requested is the action that it still needs, or env.Wait.
 	until     time.Duration
 	requested env.ActionKind
+	// stopsForCheckpoint ends the step when a checkpoint is due, if hasNewElements is set. A checkpoint clears that.
+	stopsForCheckpoint, hasNewElements bool
 	// actions counts the actions of the current step.
 	actions int
 
@@ -125,6 +128,7 @@ func (p *process) Next(choices env.SchedulingChoices) (env.Action, error) {
 		return env.Action{}, nil
 	case choices.Phase == env.BarrierComplete:
 		j.lastCheckpoint = j.elapsed
+		p.hasNewElements = false
 		j.storedNotices = p.totalNotices()
 		j.stored = resolved.RecordOf(p.pipeline)
 		j.stored.Names = lists.Map(p.inputs, func(in *input) string { return in.node.Name })
@@ -137,6 +141,10 @@ func (p *process) Next(choices env.SchedulingChoices) (env.Action, error) {
 		action := env.Action{Do: p.requested}
 		p.requested = env.Wait
 		return action, nil
+	}
+
+	if p.stopsForCheckpoint && p.hasNewElements {
+		p.until = min(p.until, max(j.elapsed, j.lastCheckpoint+CheckpointInterval))
 	}
 
 	// A checkpoint may wait for a call that is retried after a delay.
@@ -187,6 +195,7 @@ func (p *process) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 		}
 	}
 	return func(m *model.Meta, v any) {
+		p.hasNewElements = true
 		for _, watch := range watchers {
 			watch(m, v)
 		}

@@ -58,7 +58,7 @@ func outputOf(n *model.Node) (out *output, err error) {
 	case annotated[0].Rows != nil:
 		own := *d
 		*d = annotated[0]
-		d.Encode, d.FieldTag = own.Encode, own.FieldTag
+		d.Encode, d.Log, d.FieldTag = own.Encode, own.Log, own.FieldTag
 	default: // a SQL table adds its names to the sink's own description
 		table := annotated[0]
 		d.Name, d.Columns, d.KeyColumns, d.JSON = table.Name, table.Columns, table.KeyColumns, table.JSON
@@ -107,6 +107,8 @@ func (p *process) replaceSinks(v Version) error {
 			return err
 		}
 	}
+
+	p.outputs = outputs
 
 	var errs []error
 	for _, out := range outputs {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// checkScripted makes the checks of [writer.Write] that need no database.
+// checkScripted makes the checks of the writer that need no database.
 func (d *database) checkScripted(element any) error {
 	if u := d.upserter; u != nil && u.row.columns == nil {
 		keys, err := u.keyReader()

@@ -40,8 +40,8 @@ import (
 // key of the raw records that nothing takes, if it could belong to a field or column that is never set.
 //
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
-// sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations] and
-// [CheckContracts].
+// sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations],
+// [CheckContracts] and [AssumeDeterministic].
 func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), opts ...Option) {
 	t.Helper()
 	o := optionsOf(opts)
@@ -77,8 +77,8 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 		return
 	}
 	report(t, keys.CheckKeys(running, j.played.Steps))
-	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) && hasRetractions(running.Pipeline()) {
-		report(t, checkTables(t, j.played))
+	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) {
+		report(t, o.checkTables(running.Pipeline(), func() error { return repeatTables(t, j.played) }))
 	}
 	if o.varyScripts != nil {
 		report(t, variations.Check(t, j.played))
@@ -280,8 +280,12 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 
 // record labels a step, and keeps it for the variations.
 func (j *Job) record(s scriptedjob.Step, text string) scriptedjob.Step {
-	s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.Steps)+1, text)
-	j.played.Steps = append(j.played.Steps, s)
+	s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.InitialRows)+len(j.played.Steps)+1, text)
+	if j.running.PrecedesFirstLoad(s) {
+		j.played.InitialRows = append(j.played.InitialRows, s)
+	} else {
+		j.played.Steps = append(j.played.Steps, s)
+	}
 	return s
 }
 

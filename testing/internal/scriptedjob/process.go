@@ -59,7 +59,8 @@ func (p *process) start(options direct.Checkpoints) error {
 		runner.Checkpoints = options
 		runner.Checkpoints.Dir = "/state"
 	}
-	ctx := engine.WithInterceptor(env.WithDriver(scripted.WithOffline(context.Background()), p), p)
+	ctx := p.withFetches(scripted.WithOffline(context.Background()))
+	ctx = engine.WithInterceptor(env.WithDriver(ctx, p), p)
 
 	p.until = p.job.elapsed
 	p.job.lastCheckpoint = p.job.elapsed

@@ -63,6 +63,8 @@ type Input struct {
 	// Type is the type of the values. For a SQL table it is nil, and a value is a string with a JSON object of Columns.
 	Type    reflect.Type
 	Columns []string
+	// Fields returns the columns that take the keys of raw JSON records. It may be nil.
+	Fields func() []Field
 	// Convert returns a pointer to the element for a pointer to a value.
 	Convert func(ctx context.Context, value any, deletes bool) (any, error)
 	// Lookup is a pointer that identifies the connector in [FetchOf], if the values are the rows of a table that it queries.
@@ -110,6 +112,12 @@ type Output struct {
 	KeyColumns []string
 	// SkipsCommits is set if a row is visible at once, and is written again after a crash.
 	SkipsCommits bool
+	// Encode may be nil. It, Log and FieldTag are taken only from an [OutputSink].
+	Encode Encoder
+	// Log is set if Encode returns messages.
+	Log *Log
+	// FieldTag is the key of the struct tag, such as "db", if the sink writes only the exported fields of a row.
+	FieldTag string
 	// JSON is set for a SQL table. It returns a row as an object of Columns.
 	JSON    func(row any) string
 	Columns []string

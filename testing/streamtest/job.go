@@ -36,6 +36,9 @@ import (
 // The job starts with the first step, and a step returns when the job has processed it. If the job fails, so does the test,
 // except within [Job.WantError]. A connector that is not replaced is an error, unless it uses only local files or memory.
 //
+// A data warning or a dropped late element fails the test, except within [Job.WantWarning] or [Job.WantDropped]. So does a JSON
+// key of the raw records that nothing takes, if it could belong to a field or column that is never set.
+//
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
 // sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations],
 // [CheckContracts] and [AssumeDeterministic].
@@ -56,6 +59,8 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	if o.varyScripts != nil {
 		config.Interceptors = append(config.Interceptors, recorder)
 	}
+	keys := new(scriptedjob.KeyChecker)
+	config.Interceptors = append(config.Interceptors, keys)
 	running, err := scriptedjob.New(t, config)
 	if err != nil {
 		t.Fatal(err)
@@ -64,11 +69,14 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 
 	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build, ServerColumns: o.serverColumns}}
 	j.played = variations.Script{Start: start, Date: start, FirstRun: firstRun, Except: o.mayVary}
+	j.reported = map[scriptedjob.Subject]bool{}
+	defer func() { j.isClosed = true }()
 	script(j)
 	j.startOnce()
 	if j.played.Version.Build == nil { // the script expects every start to fail
 		return
 	}
+	report(t, keys.CheckKeys(running, j.played.Steps))
 	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) {
 		report(t, o.checkTables(running.Pipeline(), func() error { return repeatTables(t, j.played) }))
 	}
@@ -100,9 +108,15 @@ type Job struct {
 	// played has the input so far, and the last version that has started.
 	played variations.Script
 
-	hasStarted, isDown bool
+	// connections has those from and to the job; see [Connect].
+	connections []*connection
+
+	hasStarted, isDown, isClosed bool
 	// caught is not nil within WantError.
 	caught *error
+	// expectations has the enclosing calls of WantWarning and WantDropped. reported has the notices that have failed the test.
+	expectations []*expectation
+	reported     map[scriptedjob.Subject]bool
 }
 
 // Now returns the time of the job's clock.
@@ -116,7 +130,9 @@ func (j *Job) Elapse(d time.Duration) {
 	if d < 0 || d > century {
 		j.t.Fatalf("Elapse(%v) must be between 0 and a century", d)
 	}
-	j.input(scriptedjob.Step{Kind: scriptedjob.Elapse, Duration: d}, "elapse "+d.String())
+	if rest := j.elapseWithLoops(d); rest > 0 || d == 0 {
+		j.input(scriptedjob.Step{Kind: scriptedjob.Elapse, Duration: rest}, "elapse "+rest.String())
+	}
 }
 
 // Checkpoint takes a checkpoint, after which the sinks commit.
@@ -143,6 +159,7 @@ func (j *Job) Stop() {
 // End ends all sources. Every window and event-time timer fires, the sinks commit, and the job finishes.
 func (j *Job) End() {
 	j.t.Helper()
+	j.endLoops()
 	j.control("End", scriptedjob.End)
 }
 
@@ -225,13 +242,16 @@ func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoint
 	}
 
 	j.played.FirstRun.Start(j.running, v)
-	if err := j.running.Start(v, options); err != nil {
+	err := j.running.Start(v, options)
+	j.checkNotices()
+	if err != nil {
 		j.fail("the job failed at its start", err)
 		return
 	}
 	j.isDown = false
 	j.next.Build = build
 	j.played.Version = v
+	j.deliverMessages()
 }
 
 // control performs a step that needs a process.
@@ -253,22 +273,36 @@ func (j *Job) input(s scriptedjob.Step, text string) {
 		}
 	}
 	if j.caught == nil || s.Kind == scriptedjob.Elapse {
-		s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.InitialRows)+len(j.played.Steps)+1, text)
-		if j.running.PrecedesFirstLoad(s) {
-			j.played.InitialRows = append(j.played.InitialRows, s)
-		} else {
-			j.played.Steps = append(j.played.Steps, s)
-		}
+		s = j.record(s, text)
 	}
 	j.do(s)
+}
+
+// record labels a step, and keeps it for the variations.
+func (j *Job) record(s scriptedjob.Step, text string) scriptedjob.Step {
+	s.Label = fmt.Sprintf("%v (step %d: %s)", model.UserSite(), len(j.played.InitialRows)+len(j.played.Steps)+1, text)
+	if j.running.PrecedesFirstLoad(s) {
+		j.played.InitialRows = append(j.played.InitialRows, s)
+	} else {
+		j.played.Steps = append(j.played.Steps, s)
+	}
+	return s
 }
 
 func (j *Job) do(s scriptedjob.Step) {
 	j.t.Helper()
 	j.played.FirstRun.Do(s)
-	if err := j.running.Do(s); err != nil {
+	j.finishStep(j.running.Do(s))
+}
+
+// finishStep takes the job's error.
+func (j *Job) finishStep(err error) {
+	j.t.Helper()
+	j.checkNotices()
+	if err != nil {
 		j.fail("the job failed", err)
 	}
+	j.deliverMessages()
 }
 
 func (j *Job) hasCaught() bool { return j.caught != nil && *j.caught != nil }

@@ -68,6 +68,9 @@ type Job struct {
 	// mayLoad has the declared names of the lookups whose initial rows are complete.
 	mayLoad map[string]bool
 
+	// These are the counts at the latest checkpoint, and at the latest call of TakeNotices.
+	storedNotices, takenNotices noticeCounts
+
 	version Version
 	process *process // the latest one, which may have exited
 }
@@ -128,7 +131,7 @@ func (j *Job) Start(v Version, options direct.Checkpoints) error {
 	if err != nil {
 		return err
 	}
-	next := &process{job: j, pipeline: p}
+	next := &process{job: j, pipeline: p, restoredNotices: j.storedNotices}
 	if err := errors.Join(next.replaceSources(v), next.replaceSinks(v)); err != nil {
 		return err
 	}

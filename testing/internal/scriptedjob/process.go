@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -22,14 +23,20 @@ type process struct {
 	job      *Job
 	pipeline *model.Pipeline
 	inputs   []*input
+	outputs  []*output
 	readers  []*reader
 	// ops has the transforms of all tasks.
 	ops []*engine.Op
+
+	restoredNotices noticeCounts
+	timeWatcher
 
 	timers env.Timers
 	// until is the time to which the current step advances. requested is the action that it still needs, or env.Wait.
 	until     time.Duration
 	requested env.ActionKind
+	// stopsForCheckpoint ends the step when a checkpoint is due, if hasNewElements is set. A checkpoint clears that.
+	stopsForCheckpoint, hasNewElements bool
 	// actions counts the actions of the current step.
 	actions int
 
@@ -52,7 +59,8 @@ func (p *process) start(options direct.Checkpoints) error {
 		runner.Checkpoints = options
 		runner.Checkpoints.Dir = "/state"
 	}
-	ctx := engine.WithInterceptor(env.WithDriver(p.withFetches(context.Background()), p), p)
+	ctx := p.withFetches(scripted.WithOffline(context.Background()))
+	ctx = engine.WithInterceptor(env.WithDriver(ctx, p), p)
 
 	p.until = p.job.elapsed
 	p.job.lastCheckpoint = p.job.elapsed
@@ -121,6 +129,8 @@ func (p *process) Next(choices env.SchedulingChoices) (env.Action, error) {
 		return env.Action{}, nil
 	case choices.Phase == env.BarrierComplete:
 		j.lastCheckpoint = j.elapsed
+		p.hasNewElements = false
+		j.storedNotices = p.totalNotices()
 		j.stored = resolved.RecordOf(p.pipeline)
 		j.stored.Names = lists.Map(p.inputs, func(in *input) string { return in.node.Name })
 		return env.Action{Do: env.CommitCheckpoint}, nil
@@ -132,6 +142,10 @@ func (p *process) Next(choices env.SchedulingChoices) (env.Action, error) {
 		action := env.Action{Do: p.requested}
 		p.requested = env.Wait
 		return action, nil
+	}
+
+	if p.stopsForCheckpoint && p.hasNewElements {
+		p.until = min(p.until, max(j.elapsed, j.lastCheckpoint+CheckpointInterval))
 	}
 
 	// A checkpoint may wait for a call that is retried after a delay.
@@ -176,12 +190,13 @@ func (p *process) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 		p.ops = append(p.ops, op)
 	}
 	var watchers []func(*model.Meta, any)
-	for _, i := range p.job.config.Interceptors {
+	for _, i := range append([]engine.Interceptor{&p.timeWatcher}, p.job.config.Interceptors...) {
 		if watch := i.WatchOutput(op, port); watch != nil {
 			watchers = append(watchers, watch)
 		}
 	}
 	return func(m *model.Meta, v any) {
+		p.hasNewElements = true
 		for _, watch := range watchers {
 			watch(m, v)
 		}

@@ -56,6 +56,8 @@ type Node struct {
 	RunsUserCode bool
 	// IsLookup is set for a transform that has side inputs, and no other state.
 	IsLookup, IsTimeFilter bool
+	// CollectsLoads is set for the grouping that passes each load of a table to a side input at once, and so keeps no rows.
+	CollectsLoads bool
 	// LiftsByDefault is set for an aggregation whose state is stored by window if it has the default trigger.
 	LiftsByDefault bool
 	// DelaysOutput is set if the transform may hold back the effect of unbounded input until time advances.

@@ -72,6 +72,10 @@ func (s savedState) otherWindows() *Note {
 
 // ambiguousOwner applies if unnamed transforms may have exchanged their numbers.
 func (s savedState) ambiguousOwner() *Note {
+	// A script cannot name this helper. It has no rows to exchange, unless some are in flight to it.
+	if s.can.MovesState && s.node.CollectsLoads && isSQL(s.node) {
+		return nil
+	}
 	if s.can.MovesState {
 		return s.ambiguityReason(s.node)
 	}

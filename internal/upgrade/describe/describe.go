@@ -70,6 +70,7 @@ func (d describer) describeNode(n *model.Node, step lineage.TransformNode) *upgr
 		IsStateless:    IsStateless(n),
 		RunsUserCode:   runsUserCode(n),
 		IsLookup:       engine.IsSideInputLookupOnly(n),
+		CollectsLoads:  collectsLoads(n),
 		IsTimeFilter:   plan.TimeFilterOf(n) != nil,
 		DelaysOutput:   MayDelayOutput(n) && !HasBoundedInput(n),
 		KeepsRowsAtEnd: len(n.Outputs) > 0 && IsTable(n.Outputs[0]) && engine.KeepsRowsAtEnd(n, d.job.RetainsRows),

@@ -48,6 +48,15 @@ func IsStateless(n *model.Node) bool { return n.Class != model.Source && !isCons
 // runsUserCode reports whether n calls a function of the program, or evaluates expressions of a query.
 func runsUserCode(n *model.Node) bool { return len(plan.FunctionsOf(n)) > 0 || plan.LogicOf(n) != "" }
 
+// collectsLoads reports whether n groups the differences between the loads of a table.
+func collectsLoads(n *model.Node) bool {
+	if n.Class != model.Exchange || len(n.Inputs) != 1 {
+		return false
+	}
+	differ := n.Inputs[0].Producer
+	return len(differ.Inputs) == 1 && plan.LoadedTableOf(differ.Inputs[0].Producer) != nil
+}
+
 // IsGlobal reports whether c is in the global window.
 func IsGlobal(c *model.Collection) bool { return engine.IsGlobalWindowFn(c.Windowing.Strategy.Windows) }
 

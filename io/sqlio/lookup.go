@@ -71,7 +71,7 @@ func TextLookupSource(db *sql.DB, opts LookupOptions, columns []string) source.S
 	s := newLookupSource[int, []sql.NullString](db, opts, nil)
 	s.row.columns = append([]string{}, columns...)
 	s.key = func(position int, _ []sql.NullString) int { return position }
-	s.tooManyRows = "raise the option lookup_max_rows, or name a view with fewer rows in the option table"
+	s.tooManyRows = "raise the option lookup_max_rows, or add lookup = 'by_key' to query only the keys that the stream has"
 	return s
 }
 
@@ -96,7 +96,10 @@ func (s *lookupSource[K, T]) Open(_ context.Context, split source.Split) (source
 	return &lookupReader[K, T]{source: s, split: split, now: model.MinTimestamp, nextRefresh: model.MinTimestamp}, nil
 }
 
-func (s *lookupSource[K, T]) maxRows() int { return cmp.Or(s.opts.MaxRows, 100_000) }
+// maxLookupRows returns the limit that the option MaxRows stands for.
+func maxLookupRows(option int) int { return min(cmp.Or(option, 100_000), 1<<30) }
+
+func (s *lookupSource[K, T]) maxRows() int { return maxLookupRows(s.opts.MaxRows) }
 
 func (s *lookupSource[K, T]) checkRowCount(count int) error {
 	if count > s.maxRows() {
@@ -122,7 +125,7 @@ func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := queryAfterMigrations(ctx, s.db, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, min(s.maxRows(), 1<<30)+1))
+	rows, err := queryAfterMigrations(ctx, s.db, fmt.Sprintf("SELECT %s FROM %s t LIMIT %d", strings.Join(r.quotedFieldColumns, ", "), r.fromClause, s.maxRows()+1))
 	if err != nil {
 		return nil, err
 	}

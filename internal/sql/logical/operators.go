@@ -39,6 +39,8 @@ type Schema struct {
 	EventTime string
 	// CanReload is set if all rows can be read again periodically.
 	CanReload bool
+	// QueryableColumns is the number of Columns, at their start, by which a lookup can query rows. If it is 0, a lookup reloads.
+	QueryableColumns int
 	// Ordered is set if the rows have positions, as in a file.
 	Ordered bool
 	// Implicit is the number of Columns, at their end, that a query reads only if it names them. Synonyms maps such a

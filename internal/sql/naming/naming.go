@@ -353,6 +353,13 @@ func (s *Scope) Join(j *physical.Join, labeling JoinLabeling) []model.Option {
 	return s.stateInMode(j.Mode, kind, labeling.apply(signature), j.Left.Node, j.Right.Node)
 }
 
+// KeyLookup returns the name of the transform that queries a table by key. It stores only the pending rows of the stream, so an
+// edit may change the columns that the join takes from the table.
+func (s *Scope) KeyLookup(j *physical.Join, table string) string {
+	signature := append(Signature(j.Left.Keys, j.Left.Stored), fmt.Sprint(j.Strict))
+	return s.Name("lookup in " + table + " " + Digest(signature...))
+}
+
 // TimeFilter returns the options that name a time filter, whose stored rows have the given columns. On a stream, an edited
 // condition applies to new rows, like that of any filter, so it is not part of the name.
 func (s *Scope) TimeFilter(f *physical.TimeFilter, key, row []*expr.Expr, input *physical.Node) []model.Option {

@@ -22,6 +22,8 @@ const (
 	TemporalJoin
 	// ReloadingJoin looks up each row of a stream in the latest load of a database table.
 	ReloadingJoin
+	// KeyLookupJoin queries a database table for the keys of a stream.
+	KeyLookupJoin
 )
 
 // A Join is a [logical.Join] with its algorithm.
@@ -73,7 +75,7 @@ func (p *Planner) join(n *logical.Node, op *logical.Join, needed logical.ColumnS
 	j.findKeys()
 	j.Left.Node = p.input(n, 0, needed)
 	if op.AsOf != nil && op.AsOf.IsClock() {
-		return j.reloading()
+		return j.atProcessingTime()
 	}
 	if op.AsOf != nil {
 		return j.temporal()
@@ -219,6 +221,8 @@ func (j *Join) explain(*Node) string {
 		return "lookup " + text + "; state: bounded by the second input"
 	case ReloadingJoin:
 		return "lookup " + text + "; state: the latest load of the table"
+	case KeyLookupJoin:
+		return "lookup " + text + "; state: the rows that wait for a query"
 	case IntervalJoin:
 		return "interval " + text + "; state: " + closedBy(j.Left.Node, j.Right.Node).String()
 	case TemporalJoin:

@@ -200,8 +200,8 @@ type Loads struct{ Table logical.Table }
 
 func (l *Loads) explain(*Node) string { return "load " + l.Table.Schema().Name + " periodically" }
 
-// reloading plans FOR SYSTEM_TIME AS OF now(), whose left input has been planned.
-func (j *joinPlanner) reloading() *Node {
+// atProcessingTime plans FOR SYSTEM_TIME AS OF now(), whose left input has been planned.
+func (j *joinPlanner) atProcessingTime() *Node {
 	right := j.logical.Inputs[1]
 	scan, isTable := right.Op.(*logical.Scan)
 	switch {
@@ -214,6 +214,10 @@ func (j *joinPlanner) reloading() *Node {
 	}
 	j.Algorithm = ReloadingJoin
 	j.Right.Node = &Node{Logical: right, Op: &Loads{scan.Table}, Properties: tableProperties(right, scan.Table.Schema(), InputKind{})}
+	if scan.Table.Schema().QueryableColumns > 0 {
+		j.Algorithm = KeyLookupJoin
+		j.Right.Op = j.keyQueries(scan.Table)
+	}
 	j.Right.Needed = j.needed.With(j.On...)
 	j.inputs = []*Node{j.Left.Node, j.Right.Node}
 	p := j.properties()

@@ -123,6 +123,9 @@ type Table struct {
 	// Reload, if set, adds a source with the given name that periodically emits all rows. It also returns the function for
 	// each column, which is evaluated on a pointer to a row.
 	Reload func(p *model.Pipeline, name string) (model.PCollection[[]value.Row], []expr.Eval)
+	// QueryByKey, if set, replaces Reload. Its argument has positions among the first QueryableColumns columns.
+	QueryByKey       func(columns []int) KeyQuery
+	QueryableColumns int
 	// Measure, if set, returns the estimated contents, or nil. It may do I/O, so only transient plans call it.
 	Measure func() *Statistics
 	// Signature is anything besides Columns and Key that determines the stored rows of a table with a key.
@@ -155,6 +158,7 @@ type Table struct {
 // Schema implements [logical.Table].
 func (t *Table) Schema() logical.Schema {
 	s := logical.Schema{Name: t.Name, Columns: t.Columns, Key: t.Key, EventTime: t.EventTime, CanReload: t.Reload != nil, Ordered: t.Ordered, Implicit: t.Implicit}
+	s.QueryableColumns = t.QueryableColumns
 	s.Synonyms = map[string]string{}
 	for _, a := range t.Ambiguous {
 		s.Synonyms[t.Columns[a.First].Name] = t.Columns[a.Column].Name

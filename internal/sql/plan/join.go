@@ -36,6 +36,11 @@ func (b *builder) join(n *physical.Node, op *physical.Join) *relation {
 		return j.lookupResult(j.reloading())
 	}
 
+	if op.Algorithm == physical.KeyLookupJoin {
+		j.left = b.build(op.Left.Node)
+		return j.lookupResult(j.byKey())
+	}
+
 	// The inputs are built in their own order, even if the algorithm has exchanged the sides.
 	built := map[*physical.Node]*relation{}
 	for _, input := range n.Inputs {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -42,9 +43,22 @@ func (j *joinBuilder) reloading() model.PCollection[Pair] {
 	loads, columns := table.Reload(j.pipeline, j.names.Name("loads of "+table.Name))
 	j.describeNew(first, "table "+table.Name)
 
+	index := j.indexer(table, columns)
+	indexes := transforms.Map(checked(loads), index, j.names.Named("index"))
+
+	emit := j.matchEmitter()
+	latest := transforms.AsSingleton(reloads.Mark(inWindows(j.builder, indexes, eachLoad)))
+	return transforms.DoWith(left, latest, func(_ context.Context, e model.Element[Pair], rows rowsByKey, out transforms.Output[Pair]) error {
+		emit(e.Value.Value, rows[e.Value.Key], out)
+		return nil
+	}, j.options()...)
+}
+
+// indexer returns the function that groups rows of the right table by the key of the join.
+func (j *joinBuilder) indexer(table *Table, columns []expr.Eval) func([]value.Row) rowsByKey {
 	right := tableRelation(table, j.Right.Node, Input{Columns: columns})
 	selector := right.selector(layout{exprs: j.Right.Keys, isKey: true, strict: j.Strict}, layout{exprs: j.Right.Stored}, j.Interrupt)
-	indexes := transforms.Map(checked(loads), func(rows []value.Row) rowsByKey {
+	return func(rows []value.Row) rowsByKey {
 		index := make(rowsByKey, len(rows))
 		for i := range rows {
 			var kv Pair
@@ -53,14 +67,7 @@ func (j *joinBuilder) reloading() model.PCollection[Pair] {
 			}
 		}
 		return index
-	}, j.names.Named("index"))
-
-	emit := j.matchEmitter()
-	latest := transforms.AsSingleton(reloads.Mark(inWindows(j.builder, indexes, eachLoad)))
-	return transforms.DoWith(left, latest, func(_ context.Context, e model.Element[Pair], rows rowsByKey, out transforms.Output[Pair]) error {
-		emit(e.Value.Value, rows[e.Value.Key], out)
-		return nil
-	}, j.options()...)
+	}
 }
 
 // lookupResult returns the relation for the output of matchEmitter.

@@ -15,6 +15,7 @@ import (
 	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/bind"
 	"github.com/millrace/millrace/internal/sql/expr"
+	"github.com/millrace/millrace/internal/sql/keylookup"
 	"github.com/millrace/millrace/internal/sql/logical"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/rewrite"
@@ -60,6 +61,8 @@ type sharedResults struct {
 	memory   *spill.Memory // nil until it is needed
 	// shownViews is the number of Catalog.ViewSources that earlier statements have recorded.
 	shownViews int
+	// lookupUsage is shared by the lookups by key.
+	lookupUsage keylookup.Usage
 }
 
 // A Query is a query whose logical plan is complete.

@@ -44,6 +44,10 @@ type Connector struct {
 	Implicit func(t *Table) (columns []value.Field, ordered bool)
 	// Reload, if set, adds a source with the given name that periodically emits all rows, for a lookup join.
 	Reload func(p *model.Pipeline, t *Table, name string) model.PCollection[[]value.Row]
+	// LooksUpByKey, if set, reports whether a lookup join calls QueryByKey instead of Reload. QueryByKey receives the positions
+	// of the key's columns, and need not set the Columns of its result.
+	LooksUpByKey func(t *Table) bool
+	QueryByKey   func(t *Table, columns []int) plan.KeyQuery
 	// Measure, if set, estimates the contents of a table, or returns nil. It may do I/O, and is not called for a job that
 	// stores state.
 	Measure func(t *Table) *plan.Statistics

@@ -290,6 +290,10 @@ func (t *declaredTable) planned(shared bool) *plan.Table {
 	if t.connector.Reload != nil {
 		table.Reload = t.reload
 	}
+	if t.connector.LooksUpByKey != nil && t.connector.LooksUpByKey(t.Table) {
+		table.QueryByKey = t.queryByKey
+		table.QueryableColumns = len(t.Columns)
+	}
 	if t.connector.Measure != nil && !t.IsScripted {
 		table.Measure = sync.OnceValue(func() *plan.Statistics { return t.connector.Measure(t.Table) })
 	}
@@ -329,13 +333,29 @@ func (t *declaredTable) addImplicitColumns(table *plan.Table) {
 }
 
 func (t *declaredTable) reload(p *model.Pipeline, name string) (model.PCollection[[]value.Row], []expr.Eval) {
+	loads := t.connector.Reload(p, t.Table, name)
+	t.attachSchema(p)
+	return loads, t.rowEvals()
+}
+
+func (t *declaredTable) queryByKey(columns []int) plan.KeyQuery {
+	query := t.connector.QueryByKey(t.Table, columns)
+	query.Columns = t.rowEvals()
+	describe := query.Describe
+	query.Describe = func(p *model.Pipeline, n *model.Node) {
+		describe(p, n)
+		t.attachSchema(p)
+	}
+	return query
+}
+
+// rowEvals returns the function for each column, given a pointer to a row of the stored ones.
+func (t *declaredTable) rowEvals() []expr.Eval {
 	stored := make([]expr.Eval, len(t.Columns))
 	for i, c := range t.Columns {
 		stored[i] = plan.RowColumn(0, i, c.Type.Kind)
 	}
-	loads := t.connector.Reload(p, t.Table, name)
-	t.attachSchema(p)
-	return loads, t.evals(stored)
+	return t.evals(stored)
 }
 
 // file resolves a quoted path, or a function such as read_csv.

@@ -32,9 +32,11 @@ import (
 func Connector() streamsql.Option {
 	return func(s *script.Session) {
 		s.Connectors["database"] = &script.Connector{
-			Name: "database", Infer: infer, StoresSchema: true, Read: read, Reload: reload, Write: write, StoresByKey: true, OmitsColumns: true, GeneratesKeys: true, Secrets: []string{"url"},
+			Name: "database", Infer: infer, StoresSchema: true, Read: read, Reload: reload, LooksUpByKey: looksUpByKey, QueryByKey: queryByKey,
+			Write: write, StoresByKey: true, OmitsColumns: true, GeneratesKeys: true, Secrets: []string{"url"},
 			Options: service.Options("driver", "table", "key", "poll_column", "poll_every", "poll_delay", "poll_skip_nulls",
-				"assume_static", "assume_no_deletes", "assume_short_transactions", "lookup_every", "lookup_max_rows", "ownership", "allow_ambiguous_times"),
+				"assume_static", "assume_no_deletes", "assume_short_transactions",
+				"lookup", "lookup_every", "lookup_max_rows", "lookup_cache_mb", "lookup_concurrency", "ownership", "allow_ambiguous_times"),
 		}
 	}
 }

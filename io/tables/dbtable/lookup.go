@@ -2,6 +2,7 @@ package dbtable
 
 import (
 	"database/sql"
+	"fmt"
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sql/script"
@@ -20,22 +21,32 @@ func reload(p *model.Pipeline, t *script.Table, name string) model.PCollection[[
 	lookup := sqlio.TextLookupSource(db, o, service.Names(t))
 	loads := transforms.Read(p, checked(lookup, t, db), model.Name(name))
 	scripted.DescribeInput(loads.Collection(), scriptedLoads(t, lookup))
+	return transforms.Map(loads, func(texts map[int][]sql.NullString) []value.Row {
+		rows, err := decodeLookedUp(t, len(texts), func(i int) []sql.NullString { return texts[i] })
+		if err != nil {
+			panic(usercode.Failure{Err: err})
+		}
+		return rows
+	}, model.Name(name+"/decode"))
+}
+
+// decodeLookedUp converts the rows that a lookup has read.
+func decodeLookedUp(t *script.Table, count int, textsOf func(int) []sql.NullString) ([]value.Row, error) {
 	shown := t.Key
 	if shown == nil {
 		shown = []int{0}
 	}
-	return transforms.Map(loads, func(texts map[int][]sql.NullString) []value.Row {
-		rows := make([]value.Row, len(texts))
-		for i := range rows {
-			if err := service.CheckNumbers(t, texts[i], false); err != nil {
-				panic(usercode.Failure{Err: err})
-			}
-			row, err := service.RowWithWidened(t, withHexBytes(t, texts[i]))
-			if err != nil {
-				value.Fail("table %s: %s: %v", t.Name, service.LocateRow(t, texts[i], shown), err)
-			}
-			rows[i] = row
+	rows := make([]value.Row, count)
+	for i := range rows {
+		texts := textsOf(i)
+		if err := service.CheckNumbers(t, texts, false); err != nil {
+			return nil, err
 		}
-		return rows
-	}, model.Name(name+"/decode"))
+		row, err := service.RowWithWidened(t, withHexBytes(t, texts))
+		if err != nil {
+			return nil, value.Error(fmt.Sprintf("table %s: %s: %v", t.Name, service.LocateRow(t, texts, shown), err))
+		}
+		rows[i] = row
+	}
+	return rows, nil
 }

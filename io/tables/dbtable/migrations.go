@@ -37,17 +37,31 @@ func writtenTypeCheck(t *script.Table, out script.Output, db *sql.DB) func(conte
 	}
 }
 
+// readTypeCheck returns the function that compares the types of t with the server's.
+func readTypeCheck(t *script.Table, db *sql.DB) func(context.Context) error {
+	if !hasServerTypes(t) {
+		return func(context.Context) error { return nil }
+	}
+	c := catalogOf(t, db)
+	return func(ctx context.Context) error {
+		columns, err := c.columns(ctx)
+		if err != nil {
+			return fmt.Errorf("listing the columns of %s: %w", t.Name, err)
+		}
+		return service.CheckReadTypes(t, service.ServerFields(columns, c.typeOf))
+	}
+}
+
 // A checkedSource compares the types of its table with the server's, after each read that has found rows.
 type checkedSource[T any] struct {
 	source.Source[T]
-	table   *script.Table
-	catalog *catalog // nil unless the table has the server's types
+	check func(context.Context) error // nil unless the table has the server's types
 }
 
 func checked[T any](src source.Source[T], t *script.Table, db *sql.DB) source.Source[T] {
-	s := &checkedSource[T]{Source: src, table: t}
+	s := &checkedSource[T]{Source: src}
 	if hasServerTypes(t) {
-		s.catalog = new(catalogOf(t, db))
+		s.check = readTypeCheck(t, db)
 	}
 	return s
 }
@@ -62,7 +76,7 @@ func (s *checkedSource[T]) Open(ctx context.Context, split source.Split) (source
 	switch {
 	case err != nil:
 		return failedReader[T]{split, err}, nil
-	case s.catalog == nil || scripted.FetchOf(ctx, s.Source) != nil: // a replaced table has no catalog
+	case s.check == nil || scripted.FetchOf(ctx, s.Source) != nil: // a replaced table has no catalog
 		return r, nil
 	}
 	return &checkedReader[T]{r, s}, nil
@@ -84,12 +98,7 @@ func (r *checkedReader[T]) Read(ctx context.Context, limit int, emit func(*T, mo
 	if err != nil || !hasRows {
 		return status, err
 	}
-	s := r.source
-	columns, err := s.catalog.columns(ctx)
-	if err != nil {
-		return status, fmt.Errorf("listing the columns of %s: %w", s.table.Name, err)
-	}
-	return status, service.CheckReadTypes(s.table, service.ServerFields(columns, s.catalog.typeOf))
+	return status, r.source.check(ctx)
 }
 
 type failedReader[T any] struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sql/script"
+	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/transforms"
 )
@@ -36,6 +37,16 @@ func scriptedLoads(t *script.Table, lookup any) scripted.Input {
 		return new(maps.Collect(slices.All(rows))), nil
 	}
 	return in
+}
+
+// fetchScripted returns all rows of a table that a test has replaced.
+func fetchScripted(ctx context.Context, t *script.Table, fetch scripted.Fetch) ([]value.Row, error) {
+	fetched, err := fetch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	texts := *fetched.(*map[int][]sql.NullString)
+	return decodeLookedUp(t, len(texts), func(i int) []sql.NullString { return texts[i] })
 }
 
 // scriptedOutput lets a test see the rows that are written to t.

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/sourcecontract/untyped"
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -25,18 +26,24 @@ type SourceDeclaration struct {
 	IsOptional bool
 }
 
-// An input is a source transform, or one of the tables that it reads. SQL may read one table in several transforms.
+// An input is a source transform, one of the tables that it reads, or a transform that queries a table by key.
+// SQL may read one table in several transforms.
 type input struct {
 	connector
 	description scripted.Input
 	declaration SourceDeclaration // zero unless the input is replaced
-	// original is the program's source.
+	// original is the program's source, or nil for a lookup by key.
 	original any
 	policy   *timePolicy // nil unless the program assigns the watermarks
 }
 
-func inputsOf(n *model.Node, spec engine.SourceSpec) (inputs []*input) {
+func inputsOf(n *model.Node) (inputs []*input) {
 	descriptions := annotationsOf[scripted.Input](n)
+	spec, isSource := n.Spec.(engine.SourceSpec)
+	if !isSource {
+		return lists.Map(descriptions, func(d scripted.Input) *input { return newInput(n, d) })
+	}
+
 	if s, ok := source.As[scripted.InputSource](spec.Reads()); ok && descriptions == nil {
 		descriptions = s.ScriptedInputs()
 	}
@@ -44,14 +51,16 @@ func inputsOf(n *model.Node, spec engine.SourceSpec) (inputs []*input) {
 		descriptions = []scripted.Input{describeElements(n.Outputs[0].Type)}
 	}
 	for _, d := range descriptions {
-		inputs = append(inputs, &input{
-			connector:   connector{node: n, alias: d.Name, valueType: d.Type, columns: d.Columns},
-			description: d,
-			original:    spec.Reads(),
-			policy:      policyOf(spec.Reads()),
-		})
+		in := newInput(n, d)
+		in.original = spec.Reads()
+		in.policy = policyOf(spec.Reads())
+		inputs = append(inputs, in)
 	}
 	return inputs
+}
+
+func newInput(n *model.Node, d scripted.Input) *input {
+	return &input{connector: connector{node: n, alias: d.Name, valueType: d.Type, columns: d.Columns}, description: d}
 }
 
 // describeElements describes a source whose elements are the test's values, or have them in their first field.
@@ -70,10 +79,11 @@ func (p *process) replaceSources(v Version) error {
 	var all []*connector
 	byNode := map[*model.Node][]*input{}
 	for _, n := range p.pipeline.Nodes() {
-		if spec, isSource := n.Spec.(engine.SourceSpec); isSource {
-			byNode[n] = inputsOf(n, spec)
+		inputs := inputsOf(n)
+		if _, isSource := n.Spec.(engine.SourceSpec); isSource {
+			byNode[n] = inputs
 		}
-		for _, in := range byNode[n] {
+		for _, in := range inputs {
 			p.inputs = append(p.inputs, in)
 			all = append(all, &in.connector)
 		}

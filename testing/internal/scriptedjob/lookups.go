@@ -39,6 +39,12 @@ func (j *Job) ChangesLookup(s Step) bool {
 	return s.Kind == Append && j.process != nil && slices.ContainsFunc(j.process.inputs, isTarget)
 }
 
+// ChangesQueriesOf reports whether s adds or deletes a row of a table that n queries by key.
+func (j *Job) ChangesQueriesOf(s Step, n *model.Node) bool {
+	isTarget := func(in *input) bool { return in.node.Name == n.Name && in.declaration.Name == s.Source }
+	return n.Class != model.Source && j.ChangesLookup(s) && slices.ContainsFunc(j.process.inputs, isTarget)
+}
+
 // PrecedesFirstLoad reports whether s, as the next step, sets the initial rows of a lookup's table.
 func (j *Job) PrecedesFirstLoad(s Step) bool { return j.ChangesLookup(s) && !j.mayLoad[s.Source] }
 
@@ -77,6 +83,9 @@ func (p *process) needsLookup(s Step, lookup *input) bool {
 	}
 
 	hasRecord := p.downstreamOf(func(in *input) bool { return in.declaration.Name == s.Source })
+	if lookup.node.Class != model.Source {
+		return hasRecord(lookup.node.Inputs[0])
+	}
 	hasRows := p.downstreamOf(func(in *input) bool { return in == lookup })
 	return slices.ContainsFunc(p.pipeline.Nodes(), func(n *model.Node) bool {
 		return n.Traits.LooksUp && hasRecord(n.Inputs[0]) && slices.ContainsFunc(n.Inputs[1:], hasRows)

@@ -26,7 +26,7 @@ func (c *checker) exemptions(varied *results, changes pace.Kinds) exemptions {
 		causes[n] = map[*model.Node]bool{}
 		isSame := hasSameOutput(n, c.baseline, varied)
 
-		readsChange := false
+		readsChange := c.queriesChangingTable(n)
 		for port, in := range n.Inputs {
 			if n.Traits.LooksUp && port > 0 {
 				mayDiffer := causes.has(in.Producer) || changes != 0 && pace.MayChange(in)

@@ -50,6 +50,11 @@ func emitsLoads(n *model.Node) bool {
 	return scriptedjob.IsLookup(n) || len(n.Inputs) > 0 && plan.LoadedTableOf(n.Inputs[0].Producer) != nil
 }
 
+// queriesChangingTable reports whether the results of n depend on its cache, and on when it queries a key.
+func (c *checker) queriesChangingTable(n *model.Node) bool {
+	return slices.ContainsFunc(c.Steps, func(s scriptedjob.Step) bool { return c.baseline.job.ChangesQueriesOf(s, n) })
+}
+
 // isPartOfLookup reports whether n turns the loads of a lookup into a side input.
 func isPartOfLookup(n *model.Node) bool {
 	return len(n.Inputs) > 0 && scriptedjob.IsLookup(scripted.SourceOf(n.Inputs[0]))

@@ -288,6 +288,8 @@ var (
 				inSQL("it has rows of the stream that wait for a table to load, and dropping its state would lose them")
 	MayLoseWaitingElements = newReason("elements may be in flight to it or wait for its side input, and dropping its state would lose them").
 				inSQL("rows of the stream may be in flight to it or wait for a table to load, and dropping its state would lose them")
+	LosesPendingLookups   = newReason("it has rows of the stream that wait for a query of the table, and dropping its state would lose them")
+	NoLookupIsPending     = newReason("it has caught up with its input, stop it")
 	ProcessWaitingAdvice  = newReason("run the former program until %s, and then repeat the edit; " + orLoseWaiting)
 	NothingWaits          = newReason(`its progress line no longer shows "wait for side inputs", stop it`)
 	NothingWaitsInWorkers = newReason(`the progress lines of its workers no longer show "wait for side inputs", stop them`)

@@ -2,8 +2,8 @@ package upgrade
 
 import "slices"
 
-// This file protects the elements that wait for a side input. They are input that has been read but not processed, so
-// permission to drop a transform's state does not cover them.
+// This file protects the elements that wait for a side input, or for the query of a SQL lookup. They are input that has been
+// read but not processed, so permission to drop a transform's state does not cover them.
 
 // bufferSuffix follows a transform's name in the name of the state that holds those elements.
 const bufferSuffix = "/waiting"
@@ -28,6 +28,8 @@ func (u *planner) refuseLostWaitingElements() {
 			c.refuse(&Note{Reason: MayLoseWaitingElements, IsAboutSQL: isSQL}, note(UpgradeWaitingAdvice, Text(buffer)))
 		case !u.can.Rebuilds: // the runner decides before it reads any state
 			c.refuse(&Note{Reason: MayLoseWaitingElements, IsAboutSQL: isSQL}, note(RestoreWaitingAdvice, Text(buffer)))
+		case u.evidence.Waiting[buffer] && isKeyLookup(saved):
+			c.refuse(note(LosesPendingLookups), note(ProcessWaitingAdvice, note(NoLookupIsPending), Text(buffer)))
 		case u.evidence.Waiting[buffer]:
 			c.refuse(&Note{Reason: LosesWaitingElements, IsAboutSQL: isSQL}, note(ProcessWaitingAdvice, u.whenNothingWaits(), Text(buffer)))
 		default:
@@ -36,15 +38,18 @@ func (u *planner) refuseLostWaitingElements() {
 	}
 }
 
+// isKeyLookup reports whether t queries a table for the rows of a SQL join.
+func isKeyLookup(t Transform) bool { return t.SQL != nil && t.Kind == "AsyncBatches" }
+
 // changeThatDropsBuffer returns the change that drops the waiting elements of a saved transform, or nil.
 func (u *planner) changeThatDropsBuffer(saved Transform) *Change {
-	if !saved.HasSideInputs {
+	if !saved.HasSideInputs && !isKeyLookup(saved) {
 		return nil
 	}
 	name := saved.Name + bufferSuffix
 	if !u.can.MovesState {
 		// One change stands for all states of a stage, and the stage may have lost another state.
-		if n := u.nodeNamed(saved.Name); n != nil && n.Traits.LooksUp {
+		if n := u.nodeNamed(saved.Name); n != nil && (n.Traits.LooksUp || n.Traits.CallsService) {
 			return nil
 		}
 		name = saved.Name

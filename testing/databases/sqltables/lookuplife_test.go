@@ -27,6 +27,7 @@ type pricedShop struct {
 	*database
 	sinks           []string
 	otherStatements string
+	lookupOptions   string
 	changes         int
 }
 
@@ -43,7 +44,7 @@ func newPricedShop(t *testing.T) *pricedShop {
 var sinkValues = map[string]string{"priced": "coalesce(p.cents, -1)", "doubled": "coalesce(2 * p.cents, -1)"}
 
 func (s *pricedShop) script() string {
-	script := s.table("prices", "item int, cents int", ", lookup_every = '50 ms'") +
+	script := s.table("prices", "item int, cents int", ", lookup_every = '50 ms'"+s.lookupOptions) +
 		s.table("sales", "n int, item int", ", key = 'n', poll_column = 'n', poll_every = '50 ms', poll_delay = '0'")
 	script += s.otherStatements
 	for _, sink := range s.sinks {

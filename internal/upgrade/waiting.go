@@ -1,6 +1,9 @@
 package upgrade
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // This file protects the elements that wait for a side input, or for the query of a SQL lookup. They are input that has been
 // read but not processed, so permission to drop a transform's state does not cover them.
@@ -38,8 +41,10 @@ func (u *planner) refuseLostWaitingElements() {
 	}
 }
 
-// isKeyLookup reports whether t queries a table for the rows of a SQL join.
-func isKeyLookup(t Transform) bool { return t.SQL != nil && t.Kind == "AsyncBatches" }
+// isKeyLookup reports whether t queries a table for the rows of a SQL join; see naming.Scope.KeyLookup.
+func isKeyLookup(t Transform) bool {
+	return t.SQL != nil && strings.HasPrefix(t.SQL.Role, "lookup in ")
+}
 
 // changeThatDropsBuffer returns the change that drops the waiting elements of a saved transform, or nil.
 func (u *planner) changeThatDropsBuffer(saved Transform) *Change {

@@ -49,6 +49,8 @@ func NewKeyQuery(db *sql.DB, opts KeyQueryOptions) *KeyQuery {
 }
 
 // Rows returns the rows of [TextSource] that the database finds for the keys; see package dbkeys.
+//
+// Not for users.
 func (q *KeyQuery) Rows(ctx context.Context, keys [][]string) (rows [][]sql.NullString, err error) {
 	err = q.input.run(ctx, func(ctx context.Context) error {
 		r, err := q.inspect(ctx)

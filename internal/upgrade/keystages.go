@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/internal/state/lineage"
 )
 
-// A key stage is the helper that stores the rows of each key on their way to a SQL statement's database sink. Under plan
-// version 3, the same statement has that stage on the Kafka runner, and may lack it on the direct runner. This file keeps
+// A key stage is the helper that stores the rows of each key on their way to a SQL statement's database sink. The same
+// statement has that stage on the Kafka runner, and may lack it on the direct runner. This file keeps
 // a move between the runners from counting as an edit.
 
 // mayHaveKeyStage reports whether the input is the changelog of a SQL statement's mirror.
@@ -49,16 +49,19 @@ func (u *planner) ledgerToCopy(stage *Input) uint32 {
 	return saved.Ledger
 }
 
-// copiesLedger reports whether the consumer is a key stage that needs no rebuild, as when a job of plan version 3 moves to
+// copiesLedger reports whether the consumer is a key stage that needs no rebuild, as when a job without one moves to
 // the Kafka runner.
 func (s subject) copiesLedger() bool { return s.ledgerToCopy(s.in) != 0 }
 
 // isOmittedKeyStage reports whether a saved transform is the key stage of a sink that continues without it, or the unused
 // helper of that sink's changelog. Nothing is lost with their state.
 func (u *planner) isOmittedKeyStage(name string) bool {
-	owner, _ := lineage.HelperOwner(name)
+	owner, isHelper := lineage.HelperOwner(name)
+
+	// Without a stored graph, only the current job shows that the helper's owner leads to a mirror.
+	hasNoGraph := isHelper && len(u.savedTransforms[name].From) == 0
 	isOwner := func(e Consumer) bool { return e.Node.Name == owner }
-	return u.wasMirrorHelper(name) && slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
+	return (hasNoGraph || u.wasMirrorHelper(name)) && slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
 		return in.mayHaveKeyStage() && slices.ContainsFunc(in.Edges, isOwner)
 	})
 }

@@ -201,9 +201,9 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 			overwrite(t, fs, pathOf(3, manifestFileName), flip)
 			overwrite(t, fs, pathOf(2, manifestFileName), flip)
 		}},
-		{"newer checkpoint format", ErrNewerVersion, "checkpoint 3: written by a newer version: the checkpoint has format 9, but this version reads formats up to 8; run the newer version", func(fs vfs.FS) {
+		{"newer checkpoint format", ErrNewerVersion, "checkpoint 3: written by a newer version: the checkpoint has format 10, but this version reads formats up to 9; run the newer version", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestFileName), func(b []byte) []byte {
-				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 8`), []byte(`"format": 9`), 1)
+				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 9`), []byte(`"format": 10`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
 		}},

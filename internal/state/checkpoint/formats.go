@@ -5,7 +5,7 @@ package checkpoint
 const (
 	oldestFormat = 2
 	// Format is the number in every new manifest, and the last one in [Formats].
-	Format = 8
+	Format = 9
 )
 
 // A FormatChange is a one-way change to the stored form of checkpoints.
@@ -31,4 +31,6 @@ var Formats = []FormatChange{
 	{7, "defe77c6/tables"},
 	// Expiring values are short rows too. A restore deletes their index of due times, and sweeps rewrite their long rows.
 	{8, "defe77c6/sequences"},
+	// The state of a SQL join is in pages, whatever its plan version.
+	{9, "pending/windows"},
 }

@@ -39,6 +39,8 @@
 //   - 7604610: checkpoint format 6, which stores the elements that JoinWithin buffers for a key in several chunks.
 //   - defe77c6, tables and sequences: checkpoint formats 7 and 8, which have short rows.
 //   - 8c6fa04d: SQL plan version 3, in which a database sink has no stage that stores its rows. It is a job of ./sqlapp.
+//     The same job of eaefd6e8 has that stage, and no description.
+//   - a1d8d851: checkpoint format 9.
 //
 // A Kafka runner sample holds a cluster's contents, in cluster.json, after ./kafkaapp has processed half of its
 // input. The 5304bab sample has topic format 1. The e30cf164 sample has format 2, in which the state log refers to

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// planSample has a SQLite database, and the state of a job of plan version 3 that has run planScript on it.
+// planSample has a SQLite database, and the state of a job that has run planScript on it.
 const planSample = "plan3.tar.zst"
 
 const (
@@ -21,7 +21,7 @@ const (
 		INSERT INTO totals SELECT shop, sum(cents) FROM sales GROUP BY shop`
 )
 
-func TestAJobOfPlanVersion3Resumes(t *testing.T) {
+func TestAJobResumesWithoutAKeyStage(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "sqlapp")
 	goIn(t, ".", "build", "-ldflags=-s -w", "-o", program, "./sqlapp")
 	archives, _ := filepath.Glob(filepath.Join("testdata", "*", planSample))

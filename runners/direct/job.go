@@ -134,7 +134,7 @@ func (j *job) run(ctx context.Context, p *model.Pipeline) {
 }
 
 // errGoexit remains the job's error if its goroutine exits without returning.
-var errGoexit = errors.New("direct: user code has called runtime.Goexit in the job's goroutine")
+var errGoexit = errors.New("direct: user code has called runtime.Goexit in the job's goroutine, as t.FailNow does; return an error instead")
 
 // setResult sets the result of Wait, unless it is already set.
 func (j *job) setResult(report runners.Report, err error) {

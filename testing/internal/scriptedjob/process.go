@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 )
 
@@ -25,6 +26,7 @@ type process struct {
 	inputs   []*input
 	outputs  []*output
 	readers  []*reader
+	querier  runners.Querier
 	// ops has the transforms of all tasks.
 	ops []*engine.Op
 
@@ -57,7 +59,7 @@ func (p *process) start(options direct.Checkpoints) error {
 	runner := direct.Runner{Parallelism: max(1, config.Parallelism), SourceBatch: 1, Logger: config.Log}
 	if config.IsDurable {
 		runner.Checkpoints = options
-		runner.Checkpoints.Dir = "/state"
+		runner.Checkpoints.Dir = stateDir
 	}
 	ctx := p.withFetches(scripted.WithOffline(context.Background()))
 	ctx = engine.WithInterceptor(env.WithDriver(ctx, p), p)
@@ -66,10 +68,11 @@ func (p *process) start(options direct.Checkpoints) error {
 	p.job.lastCheckpoint = p.job.elapsed
 	p.resume = make(chan struct{})
 	p.idle = make(chan struct{})
+	running := runner.Start(ctx, p.pipeline)
+	p.querier = running.(runners.Querier)
 	go func() {
 		defer close(p.idle)
-		p.err = errors.New("user code exited its goroutine, as t.FailNow does; return an error instead")
-		_, p.err = runner.Run(ctx, p.pipeline)
+		_, p.err = running.Wait()
 	}()
 	return p.wait()
 }

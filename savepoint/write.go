@@ -33,6 +33,16 @@ type Target struct {
 	From *Savepoint
 	// Transform is the name of the transform whose state is replaced or added.
 	Transform string
+	// Now is the processing time at which Write builds the state, from which timers and expiries count. The default is the
+	// current time.
+	Now time.Time
+}
+
+func (t Target) now() time.Time {
+	if t.Now.IsZero() {
+		return time.Now()
+	}
+	return t.Now
 }
 
 // Write creates a savepoint in which one transform has the state that results from the elements of c.
@@ -159,11 +169,14 @@ func (s *stateSink[T]) Commit(ctx context.Context, prepared []sink.Committable) 
 	src := &spoolSource[T]{dir: work, elementCoder: s.elementCoder, watermark: watermark, allElementsRead: make(chan struct{})}
 	var p model.Pipeline
 	s.build(transforms.Read(&p, source.Source[T](src), model.Name("savepoint input")))
+	if err := p.Err(); err != nil {
+		return fmt.Errorf("building the state of %q: %w", s.target.Transform, err)
+	}
 	i := slices.IndexFunc(p.Nodes(), func(n *model.Node) bool { return n.Name == s.target.Transform })
 	if i < 0 {
 		return fmt.Errorf("the build function added no transform named %q; name it with model.Name", s.target.Transform)
 	}
-	frozen := engine.WithFrozenClock(ctx, engine.FrozenClock{Now: model.TimestampOf(time.Now()), KeepsTimers: true})
+	frozen := engine.WithFrozenClock(ctx, engine.FrozenClock{Now: model.TimestampOf(s.target.now()), KeepsTimers: true})
 	built, err := runJobUntilInputRead(frozen, &p, filepath.Join(work, "built"), src.allElementsRead)
 	if err != nil {
 		return fmt.Errorf("building the state of %q: %w", s.target.Transform, err)

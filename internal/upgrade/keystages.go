@@ -58,10 +58,10 @@ func (s subject) copiesLedger() bool { return s.ledgerToCopy(s.in) != 0 }
 func (u *planner) isOmittedKeyStage(name string) bool {
 	owner, isHelper := lineage.HelperOwner(name)
 
-	// Without a stored graph, only the current job shows that the helper's owner leads to a mirror.
-	hasNoGraph := isHelper && len(u.savedTransforms[name].From) == 0
+	// Without a description, only the current job shows that the helper's owner leads to a mirror.
+	isUndescribed := isHelper && u.lacksDescription
 	isOwner := func(e Consumer) bool { return e.Node.Name == owner }
-	return (hasNoGraph || u.wasMirrorHelper(name)) && slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
+	return (isUndescribed || u.wasMirrorHelper(name)) && slices.ContainsFunc(u.job.Inputs, func(in *Input) bool {
 		return in.mayHaveKeyStage() && slices.ContainsFunc(in.Edges, isOwner)
 	})
 }

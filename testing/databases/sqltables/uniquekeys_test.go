@@ -88,11 +88,10 @@ func TestWhichStatementsHaveAKeyStage(t *testing.T) {
 			t.Errorf("%v: has a key stage: %t", s, got)
 		}
 	}
-	if !hasStage("SET plan_version = 2;", unique[0], "-state-dir", dir) {
-		t.Error("version 2 lacks the stage")
+	if hasStage("SET plan_version = 1;", unique[0], "-state-dir", dir) {
+		t.Error("the stage depends on the plan version")
 	}
-	const planThree = "SET plan_version = 3;"
-	if !hasStage(planThree, unique[0]) || !hasStage(planThree, unique[0], kafkaFlags(t)...) {
+	if !hasStage("", unique[0]) || !hasStage("", unique[0], kafkaFlags(t)...) {
 		t.Error("a job without barriers lacks the stage")
 	}
 }

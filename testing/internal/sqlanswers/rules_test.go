@@ -156,7 +156,7 @@ func TestTheLatestPlansOfFilesAndChangingTablesEqualPostgreSQL(t *testing.T) {
 		sql, _ := inDialects(g.query(g.types(), 1+g.IntN(2)))
 		for _, f := range []form{asFile, asChangelog} {
 			s := script.New()
-			s.Version.Number = plan.LatestVersion
+			s.Version.Set(plan.HighestVersion)
 			for _, table := range tables {
 				s.AddTable(syntax.Pos{}, table.planned(f))
 			}

@@ -31,8 +31,8 @@ func (s Server) address() string {
 	return strings.Join(all, ",")
 }
 
-// outageCodes are the answers of a cluster that cannot replicate at present. Status 503 does not suffice, because a full stream and an
-// account without JetStream have it too.
+// outageCodes are the answers of a cluster that cannot replicate at present. Status 503 does not suffice, because a full
+// stream and an account without JetStream have it too.
 var outageCodes = []jetstream.ErrorCode{
 	10004, // the cluster's results are incomplete
 	10008, // JetStream is temporarily unavailable

@@ -180,7 +180,6 @@ var nonConstructionErrors = map[string]string{
 	"io/csvio.timeLayout.append":                           "of a row to write",
 	"io/csvio.timeLayout.interpretInZone":                  "of a cell",
 	"io/kafkaio/payload.schemaProjection.projectNode":      "of a record",
-	"io/natsio.payloadLimit.compare":                       "of a message",
 	"io/internal/dbcatalog":                                "of a database that a mirror reads",
 	"io/sqlio.findName":                                    "of a database that a mirror reads",
 	"io/sqlio.relation.matchFields":                        "of a database that a mirror reads",

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
-	_ "github.com/millrace/millrace/testing/prism/internal/prismrunner"
+	_ "github.com/millrace/millrace/testing/prism/prismrunner"
 	"github.com/millrace/millrace/testing/runnertest"
 	"github.com/millrace/millrace/transforms"
 )

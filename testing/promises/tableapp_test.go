@@ -32,9 +32,13 @@ func TestKafkaRunnerChecksEditsAgainstStoredTopics(t *testing.T) {
 			_, err := kadm.NewClient(p.broker.client()).CreateTopic(t.Context(), partitions, 1, nil, "otherout")
 			p.must(err)
 
+			editedSQL := "the SQL that computes its input from a table has been edited"
+			if isUndescribed := strings.Contains(archive, "a7a6940c"); isUndescribed {
+				editedSQL = "run the unchanged program once"
+			}
 			for edit, want := range map[string]string{
 				"-factor=2":     "the functions that feed it now give other rows",
-				"-where=n >= 5": "run the unchanged program once",
+				"-where=n >= 5": editedSQL,
 				"-prefix=other": "its destination was topic out",
 			} {
 				if plan, isAccepted := p.planOfTableApp(edit); isAccepted || !strings.Contains(plan, want) {

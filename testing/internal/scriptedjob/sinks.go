@@ -44,6 +44,11 @@ type output struct {
 	declaredAs  string
 }
 
+// A checkingSink is a [scripted.OutputSink] in another module, which can use only public types.
+type checkingSink interface {
+	ScriptedCheck() (fieldTag string, check func(m *model.Meta, element any) error)
+}
+
 func outputOf(n *model.Node) (out *output, err error) {
 	out = new(output)
 	out.original, _ = n.Spec.(writeSpec)
@@ -52,6 +57,11 @@ func outputOf(n *model.Node) (out *output, err error) {
 		if *d, err = s.ScriptedOutput(); err != nil {
 			return nil, fmt.Errorf("%v: %s: %w", n.Site, n.Name, err)
 		}
+	}
+	if s, ok := out.sink().(checkingSink); ok {
+		tag, check := s.ScriptedCheck()
+		d.FieldTag = tag
+		d.Encode = func(m *model.Meta, element any) (*scripted.Record, error) { return nil, check(m, element) }
 	}
 	switch annotated := annotationsOf[scripted.Output](n); {
 	case annotated == nil:

@@ -14,7 +14,7 @@ import (
 func (j *Job) WantWarning(code string, steps func()) {
 	j.t.Helper()
 	if j.expect(func(n scriptedjob.Notice) bool { return n.Code == code && code != "" }, steps) == 0 {
-		j.t.Error(fmt.Sprintf("the job did not report the data warning %q, but was expected to", code))
+		j.report("the job did not report the data warning %q, but was expected to", code)
 	}
 }
 
@@ -24,7 +24,7 @@ func (j *Job) WantDropped(n int, steps func()) {
 	j.t.Helper()
 	dropped := j.expect(func(n scriptedjob.Notice) bool { return n.Transform != "" }, steps)
 	if dropped != int64(n) {
-		j.t.Error(fmt.Sprintf("the job has dropped %s as too late, but was expected to drop %d\n%s", plural.Format(dropped, "element"), n, j.running.Status()))
+		j.report("the job has dropped %s as too late, but was expected to drop %d\n%s", plural.Format(dropped, "element"), n, j.running.Status())
 	}
 }
 
@@ -62,10 +62,17 @@ func (j *Job) checkNotices() {
 		j.reported[n.Subject] = true
 
 		if n.Code != "" {
-			j.t.Error(fmt.Sprintf("%v\nif the test intends that, enclose the step in job.WantWarning(%q, func() { ... })", n, n.Code))
+			j.report("%v\nif the test intends that, enclose the step in job.WantWarning(%q, func() { ... })", n, n.Code)
 			continue
 		}
-		j.t.Error(fmt.Sprintf("%v; let the watermark wait longer, or allow more lateness\n"+
-			"if the test intends that, enclose the step in job.WantDropped(%d, func() { ... })\n%s", n, n.Count, j.running.Status()))
+		j.report("%v; let the watermark wait longer, or allow more lateness\n"+
+			"if the test intends that, enclose the step in job.WantDropped(%d, func() { ... })\n%s", n, n.Count, j.running.Status())
 	}
+}
+
+// report fails the test through Error, like every other assertion, so that a wrapper of testing.TB needs only that method.
+func (j *Job) report(format string, args ...any) {
+	j.t.Helper()
+	text := fmt.Sprintf(format, args...)
+	j.t.Error(text)
 }

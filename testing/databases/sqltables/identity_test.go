@@ -268,6 +268,12 @@ func TestWideningOnKafkaNeedsAnUpgrade(t *testing.T) {
 		sqljob.Run(t, j.tables+script, append([]string{"-complete-upgrade", dir}, j.flags...)...)
 	}
 	j.create(script, "a:30 b:40")
+
+	// The application of an earlier release gets its description from a start without an edit.
+	unchanged := j.start(script)
+	unchanged.AwaitOutput("assigned key groups")
+	unchanged.Stop()
+
 	add(sumTax)
 	j.runUntil(script, "a:3 b:4", j.taxes)
 	sqljob.Equal(t, j.writes(), "")

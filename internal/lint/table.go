@@ -110,6 +110,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/state/compat"}, Except: []string{"transforms", "internal/runner/blocks", "internal/runner/env", "internal/runner/control", "internal/state/remote", "objectstore"}},                                                                                                                   // independent of any specific runner
 	{Packages: []string{"runners/needs"}, Only: []string{"model", "model/source", "internal/sinkcontract/mirror", "internal/sourcecontract/sourcegroup", "internal/plan", "internal/engine", "internal/state/msglog", "runners"}},
 	{Packages: []string{"internal/runner/newerfiles"}, Only: []string{"model", "model/source", "internal/engine", "internal/util/plural"}},
+	{Packages: []string{"internal/runner/deployment"}, Only: []string{"model"}},
 	{Packages: []string{"internal/runner/commit"}, Only: []string{"model/sink"}},
 	{Packages: []string{"runners/restart"}, Only: []string{"model", "model/source"}},
 	{Packages: []string{"internal/runner/outagewait"}, Only: []string{"model", "model/source", "internal/util/outage", "internal/engine", "internal/engine/sinkwriter", "internal/runner/diagnostics", "runners/restart"}},

@@ -68,6 +68,8 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 	defer running.Close()
 
 	j := &Job{t: t, running: running, next: scriptedjob.Version{Build: build, ServerColumns: o.serverColumns}}
+	j.target = o.target
+	j.next.Planning = o.target.planning()
 	j.played = variations.Script{Start: start, Date: start, FirstRun: firstRun, Except: o.mayVary}
 	j.reported = map[scriptedjob.Subject]bool{}
 	defer func() { j.isClosed = true }()
@@ -107,6 +109,9 @@ type Job struct {
 	next scriptedjob.Version
 	// played has the input so far, and the last version that has started.
 	played variations.Script
+
+	// target is nil without [DeployOn].
+	target *target
 
 	// connections has those from and to the job; see [Connect].
 	connections []*connection
@@ -167,12 +172,17 @@ func (j *Job) End() {
 // The process reads the input that has accumulated as one backlog.
 func (j *Job) Restart() {
 	j.t.Helper()
-	j.Upgrade(j.next.Build)
+	j.upgrade(j.next.Build, nil, false)
 }
 
 // Upgrade is like [Job.Restart], but starts another version of the program. Replace its new sources and sinks just before. The
 // flags are those for upgrades, such as "-allow-dropped-state" or "-rebuild=totals".
 func (j *Job) Upgrade(build func(*model.Pipeline) error, flags ...string) {
+	j.t.Helper()
+	j.upgrade(build, flags, true)
+}
+
+func (j *Job) upgrade(build func(*model.Pipeline) error, flags []string, isEdit bool) {
 	j.t.Helper()
 	options, err := parseUpgradeFlags(flags)
 	if err != nil {
@@ -181,7 +191,7 @@ func (j *Job) Upgrade(build func(*model.Pipeline) error, flags ...string) {
 	if j.startOnce(); !j.isDown {
 		j.Stop()
 	}
-	j.start(build, options)
+	j.start(build, options, isEdit)
 }
 
 func parseUpgradeFlags(args []string) (c direct.Checkpoints, err error) {
@@ -222,11 +232,11 @@ func (j *Job) startOnce() {
 	j.t.Helper()
 	if !j.hasStarted {
 		j.hasStarted = true
-		j.start(j.next.Build, direct.Checkpoints{})
+		j.start(j.next.Build, direct.Checkpoints{}, false)
 	}
 }
 
-func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoints) {
+func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoints, isEdit bool) {
 	j.t.Helper()
 	v := j.next
 	v.Build = build
@@ -242,7 +252,7 @@ func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoint
 	}
 
 	j.played.FirstRun.Start(j.running, v)
-	err := j.running.Start(v, options)
+	err := j.startOnTarget(v, options, isEdit)
 	j.checkNotices()
 	if err != nil {
 		j.fail("the job failed at its start", err)

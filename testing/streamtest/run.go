@@ -28,6 +28,7 @@ type options struct {
 	stopAfter        time.Duration
 	start            time.Time
 	serverColumns    map[string]string
+	target           *target
 	// The checks are functions, so that a test without their options does not link them.
 	watchContracts       func(*options, testing.TB, *model.Pipeline) (_ context.Context, finish func(jobErr error))
 	varyScripts          func(testing.TB, *model.Pipeline) error
@@ -78,8 +79,8 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	t.Helper()
 	o := optionsOf(opts)
 	switch {
-	case !o.start.IsZero() || o.serverColumns != nil:
-		t.Fatal("StartAt and ServerColumns apply only to RunJob; remove the option")
+	case !o.start.IsZero() || o.serverColumns != nil || o.target != nil:
+		t.Fatal("StartAt, ServerColumns and DeployOn apply only to RunJob; remove the option")
 	case o.watchContracts != nil && o.run != nil:
 		t.Fatal("CheckContracts needs the direct runner; check the contracts in a separate run without RunBy")
 	}

@@ -36,7 +36,11 @@ type Version struct {
 	ServerColumns map[string]string
 	// ReadsBoundedSources allows any bounded source that is not replaced.
 	ReadsBoundedSources bool
+	Planning            Planning
 }
+
+// Planning has the properties of a runner that affect SQL plans. The zero value is the direct runner with a state directory.
+type Planning struct{ LacksBarriers, LacksPlanVersion bool }
 
 // Config has the settings that last for all processes of a job.
 type Config struct {
@@ -127,7 +131,7 @@ func (j *Job) Start(v Version, options direct.Checkpoints) error {
 	}
 
 	// A build function runs outside the bubble, because it may start goroutines that never end, as sql.Open does.
-	p, err := j.build(v)
+	p, err := j.Build(v)
 	if err != nil {
 		return err
 	}
@@ -154,11 +158,16 @@ func (j *Job) catchUp(options direct.Checkpoints) error {
 	return j.process.runUntil(j.elapsed)
 }
 
-func (j *Job) build(v Version) (*model.Pipeline, error) {
+// Build returns the pipeline of the next process, with the program's own connectors.
+func (j *Job) Build(v Version) (*model.Pipeline, error) {
+	stored := j.stored
+	if v.Planning.LacksPlanVersion {
+		stored = resolved.Record{Schemas: stored.Schemas}
+	}
 	p := new(model.Pipeline)
 	withdraw := resolved.Offer(p, resolved.StoredJob{
-		Read:          func() (resolved.Record, error) { return j.stored, nil },
-		HasBarriers:   true,
+		Read:          func() (resolved.Record, error) { return stored, nil },
+		HasBarriers:   !v.Planning.LacksBarriers,
 		IsScripted:    true,
 		ServerColumns: v.ServerColumns,
 		Log:           j.config.Log,

@@ -202,6 +202,9 @@ type mirroringSubstitute struct{ *substitute }
 
 func (mirroringSubstitute) Mirrors() {}
 
+// Original implements deployment.Substitute.
+func (s *substitute) Original() any { return s.sink() }
+
 func (s *substitute) Describe() string       { return s.originalDescription }
 func (s *substitute) Target() string         { return s.original.Target() }
 func (s *substitute) Repeats() string        { return s.original.Repeats() }

@@ -136,7 +136,7 @@ func TestASourceReadsOnlyItsTopicsOfASink(t *testing.T) {
 func TestDeletionsPassThroughATopicOfSQL(t *testing.T) {
 	const totals = `(shop text PRIMARY KEY, cents bigint)`
 	build := sqlJob(t, `CREATE TABLE sales (id int PRIMARY KEY, shop text, cents bigint)`+captured+
-		`CREATE TABLE written `+totals+kafka+`CREATE TABLE totals `+totals+kafka+`CREATE TABLE copies `+totals+database+
+		`CREATE TABLE written `+totals+topic+`CREATE TABLE totals `+totals+topic+`CREATE TABLE copies `+totals+database+
 		`INSERT INTO written SELECT shop, sum(cents) FROM sales GROUP BY shop; INSERT INTO copies SELECT * FROM totals`)
 	streamtest.RunJob(t, build, func(job *streamtest.Job) {
 		sales := streamtest.ReplaceSource[string](job, "sales")

@@ -108,7 +108,7 @@ func TestDeadLettersOfAReplacedSinkNeedNoServer(t *testing.T) {
 func TestJSONRowsAreComparedAsValues(t *testing.T) {
 	wantRow := func(t testing.TB, connector, want string) {
 		const columns = `(id bigint, at timestamptz, price numeric)`
-		build := sqlJob(t, `CREATE TABLE sales `+columns+kafka+`CREATE TABLE copies `+columns+connector+`INSERT INTO copies SELECT * FROM sales`)
+		build := sqlJob(t, `CREATE TABLE sales `+columns+topic+`CREATE TABLE copies `+columns+connector+`INSERT INTO copies SELECT * FROM sales`)
 		streamtest.RunJob(t, build, func(job *streamtest.Job) {
 			copies := streamtest.ReplaceSink[string](job, "copies")
 			streamtest.ReplaceSource[string](job, "sales").Add(`{"id": 9007199254740993, "at": "2025-01-01T01:00:00Z", "price": 1.50}`)
@@ -116,7 +116,7 @@ func TestJSONRowsAreComparedAsValues(t *testing.T) {
 			copies.Want(t, want)
 		})
 	}
-	for _, connector := range []string{kafka, database} {
+	for _, connector := range []string{topic, database} {
 		wantRow(t, connector, `{"price": 1.5, "at": "2025-01-01T01:00:00Z", "id": 9007199254740993}`)
 		wantRow(t, connector, `{"id": 9007199254740993, "at": "2025-01-01T01:00:00+00:00", "price": 1.50}`)
 	}

@@ -110,7 +110,7 @@ func TestALookupIsLoadedAgainAfterARestart(t *testing.T) {
 	}, streamtest.CheckVariations())
 }
 
-const regionsOfSales = `CREATE TABLE sales (shop text)` + kafka + `
+const regionsOfSales = `CREATE TABLE sales (shop text)` + topic + `
 	CREATE TABLE shops (shop text PRIMARY KEY, region text)
 		WITH (connector = 'database', driver = 'pgx', url = env('SHOP_URL'), lookup_every = '10 minutes');
 	CREATE TABLE regions (region text)` + database + `
@@ -163,7 +163,7 @@ func TestLoadsKeepTheirTimesForAYear(t *testing.T) {
 }
 
 func TestAnUpgradeAddsALookupWithServerColumns(t *testing.T) {
-	const tables = `CREATE TABLE sales (shop text)` + kafka + `CREATE TABLE shops` + database + `CREATE TABLE regions (region text)` + database
+	const tables = `CREATE TABLE sales (shop text)` + topic + `CREATE TABLE shops` + database + `CREATE TABLE regions (region text)` + database
 	streamtest.RunJob(t, sqlJob(t, tables+`INSERT INTO regions SELECT shop FROM sales`), func(job *streamtest.Job) {
 		sales := streamtest.ReplaceSource[string](job, "sales")
 		regions := streamtest.ReplaceSink[string](job, "regions")

@@ -51,7 +51,7 @@ func TestAnEditAddsASecondLookup(t *testing.T) {
 	)
 	for _, kind := range []string{"whole_table", "by_key"} {
 		lookup := fmt.Sprintf(` WITH (connector = 'database', driver = 'pgx', url = env('SHOP_URL'), lookup = '%s');`, kind)
-		tables := `CREATE TABLE sales (shop text)` + kafka + `CREATE TABLE regions (region text)` + database + `CREATE TABLE owners (owner text)` + database +
+		tables := `CREATE TABLE sales (shop text)` + topic + `CREATE TABLE regions (region text)` + database + `CREATE TABLE owners (owner text)` + database +
 			`CREATE TABLE shops (shop text, region text)` + lookup + `CREATE TABLE staff (shop text, owner text)` + lookup
 
 		for place, edited := range map[string]string{"after": regions + owners, "before": owners + regions, "in the statement": both} {

@@ -89,7 +89,7 @@ func TestAFieldThatTheProgramSetsNeedsNoKey(t *testing.T) {
 
 func TestAMisspelledColumnFailsTheTest(t *testing.T) {
 	copyOf := func(columns string) func(*model.Pipeline) error {
-		return sqlJob(t, `CREATE TABLE "in" (shop text, cents bigint)`+kafka+`CREATE TABLE "out" (shop text, cents bigint)`+database+
+		return sqlJob(t, `CREATE TABLE "in" (shop text, cents bigint)`+topic+`CREATE TABLE "out" (shop text, cents bigint)`+database+
 			`INSERT INTO "out" SELECT `+columns+` FROM "in"`)
 	}
 	const record = `{"shop": "a", "amount": 5}`
@@ -105,7 +105,7 @@ func TestSecondsThatAreReadAsMillisecondsFailTheTest(t *testing.T) {
 		at := func(v purchase) model.Timestamp { return model.TimestampOf(time.UnixMilli(v.Cents)) }
 		return message.Read(p, kafkaio.Source(topicNamed("in")), message.Options[purchase]{EventTime: at}, model.Name("in"))
 	})
-	inSQL := sqlJob(t, `CREATE TABLE "in" (cents bigint, at AS to_timestamp(cents / 1000), WATERMARK FOR at AS at)`+kafka+
+	inSQL := sqlJob(t, `CREATE TABLE "in" (cents bigint, at AS to_timestamp(cents / 1000), WATERMARK FOR at AS at)`+topic+
 		`CREATE TABLE "out" (at timestamptz)`+database+`INSERT INTO "out" SELECT at FROM "in"`)
 
 	for _, seconds := range []string{`{"cents": 1735689600}`, `{"cents": 1700000000}`} {
@@ -163,7 +163,7 @@ func TestAProgramCanAcceptDroppedRows(t *testing.T) {
 }
 
 func TestLateRowsOfSQLFailTheTest(t *testing.T) {
-	build := sqlJob(t, `CREATE TABLE "in" (at timestamptz, WATERMARK FOR at AS at)`+kafka+`CREATE TABLE "out" (n bigint)`+database+
+	build := sqlJob(t, `CREATE TABLE "in" (at timestamptz, WATERMARK FOR at AS at)`+topic+`CREATE TABLE "out" (n bigint)`+database+
 		`INSERT INTO "out" SELECT count(*) FROM TUMBLE("in", at, interval '1 hour') GROUP BY window_start, window_end`)
 	wantFailure(t, func(t testing.TB) {
 		send[string](t, build, `{"at": "2025-01-01T12:00:00Z"}`, `{"at": "2025-01-01T09:00:00Z"}`)

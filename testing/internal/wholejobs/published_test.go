@@ -47,7 +47,7 @@ func TestAScriptReadsMetricsAndTables(t *testing.T) {
 }
 
 func TestAScriptReadsAView(t *testing.T) {
-	script := `CREATE TABLE sales (shop text, cents bigint)` + kafka + `
+	script := `CREATE TABLE sales (shop text, cents bigint)` + topic + `
 		CREATE MATERIALIZED VIEW totals AS SELECT shop, sum(cents) AS cents FROM sales GROUP BY shop;`
 	streamtest.RunJob(t, sqlJob(t, script), func(job *streamtest.Job) {
 		streamtest.ReplaceSource[string](job, "sales").Add(`{"shop": "north", "cents": 5}`, `{"shop": "north", "cents": 2}`)

@@ -16,7 +16,7 @@ const collision = "two rows have the same key"
 
 // onEachKeyedSink runs a test with a function that returns a version of a job, given the sink's key and the query.
 func onEachKeyedSink(t *testing.T, test func(t *testing.T, version func(key, query string) func(*model.Pipeline) error)) {
-	for name, to := range map[string]string{"database": database, "kafka": kafka} {
+	for name, to := range map[string]string{"database": database, "kafka": topic} {
 		t.Run(name, func(t *testing.T) {
 			test(t, func(key, query string) func(*model.Pipeline) error {
 				return sqlJob(t, `CREATE TABLE people (id int PRIMARY KEY, seat int)`+captured+
@@ -93,7 +93,7 @@ func TestRowsThatKeepSharingAKeyFailTheJobUntilARemedyIsApplied(t *testing.T) {
 }
 
 func TestALaterRowOfAStreamReplacesTheEarlierOne(t *testing.T) {
-	script := `CREATE TABLE moves (id int, seat int)` + kafka + `CREATE TABLE seats (seat int PRIMARY KEY, id int)` + database +
+	script := `CREATE TABLE moves (id int, seat int)` + topic + `CREATE TABLE seats (seat int PRIMARY KEY, id int)` + database +
 		`INSERT INTO seats SELECT seat, id FROM moves`
 	streamtest.RunJob(t, sqlJob(t, script), func(job *streamtest.Job) {
 		moves := streamtest.ReplaceSource[string](job, "moves")

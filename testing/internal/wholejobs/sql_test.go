@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	kafka    = ` WITH (connector = 'kafka', brokers = 'localhost:1', topic = 't');`
+	topic    = ` WITH (connector = 'kafka', brokers = 'localhost:1', topic = 't');`
 	database = ` WITH (connector = 'database', driver = 'pgx', url = env('SHOP_URL'));`
 	captured = ` WITH (connector = 'postgres-cdc', url = env('SHOP_URL'));`
 )
@@ -31,8 +31,8 @@ func sqlJob(t testing.TB, script string) func(*model.Pipeline) error {
 
 func TestSQLWindowsOnEachConnector(t *testing.T) {
 	for name, c := range map[string]struct{ from, to string }{
-		"kafka to database": {kafka, database},
-		"http to kafka":     {` WITH (connector = 'http', listen = 'localhost:1');`, kafka},
+		"kafka to database": {topic, database},
+		"http to kafka":     {` WITH (connector = 'http', listen = 'localhost:1');`, topic},
 		"file to file":      {` WITH (connector = 'file', path = 'in.jsonl');`, ` WITH (connector = 'file', path = 'out.csv');`},
 	} {
 		script := `CREATE TABLE sales (shop text, hour timestamptz, cents bigint, WATERMARK FOR hour AS hour - interval '1 second')` + c.from + `

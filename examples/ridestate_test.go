@@ -44,7 +44,7 @@ func TestTheStateOfLongRides(t *testing.T) {
 		events.Watermark(noon.Add(24 * hour))
 		alerts.Want(t, "long")
 		job.WantNoState(t)
-	}, streamtest.StartAt(noon), streamtest.CheckVariations())
+	}, streamtest.StartAt(noon))
 }
 
 func TestTheStateOfRidesAndFares(t *testing.T) {
@@ -83,5 +83,5 @@ func TestTheStateOfRidesAndFares(t *testing.T) {
 
 		advanceTo(noon.Add(24 * hour))
 		job.WantNoState(t)
-	}, streamtest.StartAt(noon), streamtest.CheckVariations())
+	}, streamtest.StartAt(noon))
 }

@@ -34,7 +34,7 @@ func TestAnOutageBillsUsageAtThePriceOfItsTime(t *testing.T) {
 		job.Restart()
 		job.Elapse(time.Minute)
 		invoices.Want(t, Invoice{"ada", nine, 100})
-	}, streamtest.StartAt(nine), streamtest.CheckVariations())
+	}, streamtest.StartAt(nine))
 }
 
 func TestRetriesAndInvalidEventsAreNotBilled(t *testing.T) {
@@ -60,5 +60,5 @@ func TestRetriesAndInvalidEventsAreNotBilled(t *testing.T) {
 		if got := invalid.Rows(); len(got) != 1 {
 			t.Errorf("got the dead letters %v, want one", got)
 		}
-	}, streamtest.StartAt(nine), streamtest.CheckVariations(), streamtest.CheckContracts())
+	}, streamtest.StartAt(nine))
 }

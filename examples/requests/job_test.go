@@ -26,5 +26,5 @@ func TestAMinuteSurvivesACrash(t *testing.T) {
 		job.Restart()
 		log.Send(0, line("12:31:10", "200"))
 		counts.Want(t, count(200, 2), count(404, 1))
-	}, streamtest.CheckVariations())
+	})
 }

@@ -36,5 +36,5 @@ func TestADayWithAnOutage(t *testing.T) {
 		revenues.Want(t, Revenue{"food", noon, 300})
 		visits.Want(t, Count{Key: "ada", Value: 2})
 		alerts.Want(t, model.KVOf("web", transforms.Silence{Since: lastClick, Until: lastClick.Add(5 * time.Minute)}))
-	}, streamtest.StartAt(noon), streamtest.CheckVariations(), streamtest.CheckContracts())
+	}, streamtest.StartAt(noon))
 }

@@ -17,7 +17,8 @@ import (
 )
 
 // CheckContracts fails the test if user code breaks a contract of the model. Such code may pass other tests, and still give
-// wrong results on a cluster or after a restart. The failure names the line of the transform. These mistakes are reported:
+// wrong results on a cluster or after a restart. [RunJob] makes this check by default, and [Run] with this option. The failure
+// names the line of the transform. These mistakes are reported:
 //
 //   - A function modifies its input, or a value that it has emitted.
 //   - An element changes when it is encoded and decoded for a shuffle. A type's Equal method decides, if it has one.

@@ -22,8 +22,9 @@
 //
 // # Whole programs
 //
-// [RunJob] tests a program's own build function instead, with its decoders, watermarks, checkpoints and upgrades. With Run or
-// RunJob, [CheckVariations] finds results that would differ in a backlog, after a restart or in another order. [Connect]
+// [RunJob] tests a program's own build function instead, with its decoders, watermarks, checkpoints and upgrades. By default,
+// it checks the contracts, and finds results that would differ in a backlog, after a restart, in another order or in another time
+// zone; see [CheckVariations] and [SkipChecks]. [Connect]
 // passes the output of a job to one of its sources, or to another job. [StateOf] reads state cells and timers, and
 // [Job.WantNoState] finds state that has leaked.
 //

@@ -31,7 +31,7 @@ import (
 //		job.Restart()
 //		job.Checkpoint()
 //		totals.Want(t, Total{"north", 250})
-//	}, streamtest.CheckVariations())
+//	})
 //
 // The job starts with the first step, and a step returns when the job has processed it. If the job fails, so does the test,
 // except within [Job.WantError]. A connector that is not replaced is an error, unless it uses only local files or memory.
@@ -39,15 +39,19 @@ import (
 // A data warning or a dropped late element fails the test, except within [Job.WantWarning] or [Job.WantDropped]. So does a JSON
 // key of the raw records that nothing takes, if it could belong to a field or column that is never set.
 //
+// After the script, RunJob makes the checks of [CheckContracts] and [CheckVariations], unless it has the option [SkipChecks].
+// They call the build function and the pipeline's functions again.
+//
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
 // sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations],
-// [CheckContracts] and [AssumeDeterministic].
+// [CheckContracts], [AssumeDeterministic] and [SkipChecks].
 func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), opts ...Option) {
 	t.Helper()
 	o := optionsOf(opts)
 	if o.run != nil || o.useSynctestClock || o.stopAfter != 0 {
 		t.Fatal("RunJob has its own runner and clock; remove RunBy, BubbleClock and StopAfter")
 	}
+	o.addDefaultChecks(t)
 	start := cmp.Or(o.start, time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)).Round(0)
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	config := scriptedjob.Config{Start: start, Date: start, Parallelism: o.parallelism, IsDurable: true, Log: log}
@@ -77,12 +81,7 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 		return
 	}
 	report(t, keys.CheckKeys(running, j.played.Steps))
-	if o.watchContracts != nil && !reportViolations(t, checker, running.Pipeline()) {
-		report(t, o.checkTables(running.Pipeline(), func() error { return repeatTables(t, j.played) }))
-	}
-	if o.varyScripts != nil {
-		report(t, variations.Check(t, j.played))
-	}
+	j.runChecks(&o, checker)
 }
 
 // StartAt sets the clock of [RunJob] at the first step. The default is 2025-01-01 00:00 UTC.
@@ -114,6 +113,8 @@ type Job struct {
 	hasStarted, isDown, isClosed bool
 	// caught is not nil within WantError.
 	caught *error
+	// expectedError is the text of the WantError that has ended the latest process, or nil.
+	expectedError *string
 	// expectations has the enclosing calls of WantWarning and WantDropped. reported has the notices that have failed the test.
 	expectations []*expectation
 	reported     map[scriptedjob.Subject]bool
@@ -215,6 +216,7 @@ func (j *Job) WantError(text string, steps func()) (err error) {
 	case !strings.Contains(err.Error(), text):
 		j.t.Fatalf("the job failed with an unexpected error\n\nwanted: an error containing %q\n\ngot: %v", text, err)
 	}
+	j.expectedError = &text
 	return err
 }
 
@@ -249,6 +251,7 @@ func (j *Job) start(build func(*model.Pipeline) error, options direct.Checkpoint
 		return
 	}
 	j.isDown = false
+	j.expectedError = nil
 	j.next.Build = build
 	j.played.Version = v
 	j.deliverMessages()

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/savepoint"
+	"github.com/millrace/millrace/testing/internal/scriptedjob"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -24,7 +25,7 @@ import (
 // Preset stops the job, edits its checkpoint with [savepoint.Write], and restarts it. The sinks therefore commit, and metrics
 // count from 0 again. An event-time timer must be later than the watermark.
 //
-// [CheckVariations] repeats the script's input without the preset state.
+// [CheckVariations] varies the input before and after the preset separately, and calls set once more.
 func (s *State[K]) Preset(set func(key K, s state.Scope), keys ...K) {
 	s.keyed.job.t.Helper()
 	s.keyed.preset(func(p *model.Pipeline, to savepoint.Target) {
@@ -77,18 +78,51 @@ func (s keyedState) preset(write func(*model.Pipeline, savepoint.Target)) {
 	if j.running.IsRunning() {
 		j.Stop()
 	}
-	to := savepoint.Target{Dir: filepath.Join(j.t.TempDir(), "preset"), Transform: s.name, Now: j.Now()}
-	err := runOnSavepoint(j.exportCheckpoint(), func(p *model.Pipeline, from *savepoint.Savepoint) {
-		to.From = from
-		write(p, to)
-	})
+	edited, err := s.editCheckpoint(j.running, write)
 	if err == nil {
-		err = j.running.ImportCheckpoint(to.Dir)
+		err = j.running.ImportCheckpoint(edited)
 	}
 	if err != nil {
 		j.t.Fatalf("Preset: %v", err)
 	}
+	if j.caught == nil {
+		j.record(s.presetStep(write), "preset "+s.name)
+	}
 	j.Restart()
+}
+
+// presetStep returns the step for the repetitions. They share one edited checkpoint, because all have the same input before it.
+// The script's own checkpoint does not fit them, because they replace other sinks, and may run a later version.
+func (s keyedState) presetStep(write func(*model.Pipeline, savepoint.Target)) scriptedjob.Step {
+	var edited string
+	edit := func(job *scriptedjob.Job) (err error) {
+		if edited == "" {
+			edited, err = s.editCheckpoint(job, write)
+		}
+		if err != nil {
+			return err
+		}
+		return job.ImportCheckpoint(edited)
+	}
+	return scriptedjob.Step{Kind: scriptedjob.Preset, Edit: &edit}
+}
+
+// editCheckpoint returns a state directory with an edited copy of the latest checkpoint of a job.
+func (s keyedState) editCheckpoint(job *scriptedjob.Job, write func(*model.Pipeline, savepoint.Target)) (dir string, err error) {
+	original := s.job.t.TempDir()
+	if err := job.ExportCheckpoint(original); err != nil {
+		return "", err
+	}
+
+	to := savepoint.Target{Dir: filepath.Join(s.job.t.TempDir(), "preset"), Transform: s.name, Now: job.Now()}
+	err = runOnSavepoint(original, func(p *model.Pipeline, from *savepoint.Savepoint) {
+		to.From = from
+		write(p, to)
+	})
+	if err != nil {
+		return "", err
+	}
+	return to.Dir, nil
 }
 
 func isInGlobalWindow(c *model.Collection) bool {

@@ -33,6 +33,8 @@ type options struct {
 	varyScripts          func(testing.TB, *model.Pipeline) error
 	mayVary              []string
 	assumedDeterministic []string
+	// skipReason is nil without SkipChecks.
+	skipReason *string
 }
 
 func optionsOf(opts []Option) (o options) {
@@ -80,6 +82,8 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 	switch {
 	case !o.start.IsZero() || o.serverColumns != nil:
 		t.Fatal("StartAt and ServerColumns apply only to RunJob; remove the option")
+	case o.skipReason != nil:
+		t.Fatal("SkipChecks applies only to RunJob, because Run has no default checks; remove the option")
 	case o.watchContracts != nil && o.run != nil:
 		t.Fatal("CheckContracts needs the direct runner; check the contracts in a separate run without RunBy")
 	}

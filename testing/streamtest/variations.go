@@ -13,9 +13,10 @@ import (
 	"github.com/millrace/millrace/testing/internal/variations"
 )
 
-// CheckVariations repeats the script's input in [Run] or [RunJob], as production could deliver it:
+// CheckVariations repeats the script's input as production could deliver it. [RunJob] does so by default, and [Run] with this
+// option. The input is repeated:
 //
-//   - again, and on a later date
+//   - again, on a later date, and in other time zones
 //   - with a restart after any step
 //   - as one backlog, and with a watermark that advances as early as it can
 //   - in other orders that the watermark permits
@@ -33,6 +34,8 @@ import (
 //
 // Each repetition calls the pipeline's functions again, except for sinks, ForEach and Print, and ends all sources at its end.
 // It uses the last version of a [Job], without the script's own crashes and assertions.
+//
+// The variation of the time zone replaces time.Local for a moment. It first waits until no other test is running.
 func CheckVariations(except ...string) Option {
 	return func(o *options) {
 		o.mayVary = except

@@ -150,5 +150,5 @@ func checkConversion(t *testing.T, s pagedjoin.Spec, shape shape) {
 			change(25)
 			j.Restart()
 		}
-	})
+	}, streamtest.SkipChecks("the test counts the emissions, and compares them with nested loops"))
 }

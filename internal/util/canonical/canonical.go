@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unsafe"
 )
 
@@ -26,7 +27,7 @@ func Text(v reflect.Value) (string, error) {
 }
 
 // ApproximateText is like [Text], but omits the differences that a runner may cause: it rounds floats, whose sums depend on
-// their order, and equates empty slices and maps with nil ones, as a checkpoint does.
+// their order, equates empty slices and maps with nil ones, as a checkpoint does, and omits the zone of a time.Time.
 func ApproximateText(v reflect.Value) (string, error) {
 	w := textWriter{approximates: true}
 	text := w.text(v, 0)
@@ -84,6 +85,9 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 		return strconv.Quote(v.String())
 	}
 	v = makeAddressable(v)
+	if at, isTime := v.Addr().Interface().(*time.Time); isTime && w.approximates {
+		v = reflect.ValueOf(new(at.UTC())).Elem()
+	}
 	if m, ok := v.Addr().Interface().(encoding.TextMarshaler); ok {
 		// Ignore MarshalText for a struct with exported fields. The method may be promoted from an embedded field, such as
 		// a time.Time, and would then omit the other fields.

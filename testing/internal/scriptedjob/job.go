@@ -176,9 +176,14 @@ type Step struct {
 	Partition int
 	Record    *scripted.Record
 	Duration  time.Duration
+	// Edit changes the checkpoint in a Preset. It is a pointer so that steps can be compared.
+	Edit *func(*Job) error
 	// Label identifies the step in the user's test.
 	Label string
 }
+
+// Restarts reports whether the step starts a new process, and therefore needs [Config.IsDurable].
+func (s Step) Restarts() bool { return s.Kind == Restart || s.Kind == Preset }
 
 // A Kind is the action of a [Step].
 type Kind uint8
@@ -192,6 +197,8 @@ const (
 	Stop
 	// Restart takes a checkpoint, and continues in a new process of the same version.
 	Restart
+	// Preset is like Restart, but calls the step's Edit while the job is down.
+	Preset
 	// BeginBacklog holds the watermarks of all sources until EndBacklog, as if the records in between were read at once.
 	BeginBacklog
 	EndBacklog
@@ -206,13 +213,19 @@ const CheckpointInterval = 10 * time.Second
 
 // Do performs a step. It returns the job's error if that fails meanwhile.
 func (j *Job) Do(s Step) error {
-	if s.Kind == Restart {
-		if err := j.Do(Step{Kind: Stop}); err != nil {
-			return err
-		}
-		return j.Start(j.version, direct.Checkpoints{})
+	if !s.Restarts() {
+		return j.bubble.do(func() error { return j.do(s) })
 	}
-	return j.bubble.do(func() error { return j.do(s) })
+
+	if err := j.Do(Step{Kind: Stop}); err != nil {
+		return err
+	}
+	if s.Kind == Preset {
+		if err := (*s.Edit)(j); err != nil {
+			return fmt.Errorf("%s: %w", s.Label, err)
+		}
+	}
+	return j.Start(j.version, direct.Checkpoints{})
 }
 
 func (j *Job) do(s Step) (err error) {

@@ -49,6 +49,7 @@ func (c *checker) repeatFirstRun() error {
 	again := *c
 	again.Version = f.version
 	again.InitialRows = nil // they are among the steps
+	again.prefix = nil
 	again.baseline = f.results
 	v := repetition(slices.Clone(f.steps))
 	v.parallelism = f.parallelism

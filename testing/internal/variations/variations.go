@@ -30,8 +30,10 @@ type Script struct {
 	Start, Date time.Time
 	// InitialRows has the steps that fill the tables of lookups. They precede every variation.
 	InitialRows []step
-	// Steps has only records, the ends of sources and the passage of time.
+	// Steps has only records, the ends of sources, the passage of time and presets.
 	Steps []step
+	// prefix has the steps up to the latest preset. They follow InitialRows, and are not varied.
+	prefix []step
 	// FirstRun is nil if the test's own job runs after the variations.
 	FirstRun *FirstRun
 	// Except names the transforms whose results may differ.
@@ -64,9 +66,15 @@ type checker struct {
 // Check returns an error that describes the first difference, or else a check that was impossible without the user's consent.
 func Check(t testing.TB, s Script) error {
 	t.Helper()
-	c := &checker{t: t, Script: s, coverage: coverage{}, matters: func(*model.Node) bool { return true }}
-	return c.run(c.checkExceptions, c.repeatFirstRun, c.repeated, c.laterDate, c.removeLateRecords,
-		c.varyPaceAndOrder, c.withConstantLookups, c.checkCoverage)
+	for _, part := range s.splitAtPresets() {
+		c := &checker{t: t, Script: part, coverage: coverage{}, matters: func(*model.Node) bool { return true }}
+		err := c.run(c.checkExceptions, c.repeatFirstRun, c.repeated, c.laterDate, c.inOtherZones, c.removeLateRecords,
+			c.varyPaceAndOrder, c.withConstantLookups, c.checkCoverage)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *checker) checkExceptions() error {
@@ -81,7 +89,7 @@ func CheckTables(t testing.TB, s Script) error {
 }
 
 // ErrBaseline means that the script fails without any variation.
-var ErrBaseline = errors.New("the variations cannot be checked, because the job fails when it reads the script's input again, to its end")
+var ErrBaseline = errors.New("the variations cannot be checked, because the job fails when it reads the script's input again, to its end and without the script's outages")
 
 // use makes the given steps the script.
 func (c *checker) use(steps []step) (err error) {
@@ -123,11 +131,12 @@ func (c *checker) removeLateRecords() error {
 // play runs a variation to the end of its input.
 func (c *checker) play(v variation) (*results, error) {
 	r := newResults()
+	steps := slices.Concat(c.InitialRows, c.prefix, v.steps)
 	job, err := scriptedjob.New(c.t, scriptedjob.Config{
 		Start:            c.Start,
 		Date:             c.Date.Add(v.dateShift),
 		Parallelism:      v.parallelism,
-		IsDurable:        v.isVerbatim || slices.ContainsFunc(v.steps, func(s step) bool { return s.Kind == scriptedjob.Restart }),
+		IsDurable:        v.isVerbatim || slices.ContainsFunc(steps, step.Restarts),
 		Log:              slog.New(slog.DiscardHandler),
 		ReplacesAllSinks: true,
 		IgnoresIdleness:  v.ignoresIdleness,
@@ -144,7 +153,7 @@ func (c *checker) play(v variation) (*results, error) {
 	}
 	r.pipeline = job.Pipeline()
 	r.hasAllSinks = true
-	for _, s := range slices.Concat(c.InitialRows, v.steps) {
+	for _, s := range steps {
 		r.step++
 		if err := job.Do(s); err != nil && !v.isVerbatim {
 			return nil, err

@@ -146,7 +146,7 @@ func TestARejectedRequestIsOmitted(t *testing.T) {
 		out := streamtest.ReplaceSink[quote](job, "out")
 		job.End()
 		out.Want(t, quote{Name: "a"})
-	})
+	}, streamtest.SkipChecks("the test counts the calls of OnReject"))
 	if rejected != 1 {
 		t.Errorf("OnReject had %d calls, want 1", rejected)
 	}

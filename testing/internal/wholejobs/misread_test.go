@@ -140,20 +140,20 @@ func TestATestCanExpectDroppedRows(t *testing.T) {
 			job.Restart()
 			job.Checkpoint()
 			totals.Want(t, Total{"north", hour(9), 5})
-		})
+		}, streamtest.CheckVariations("timeouts"))
 	}
 	expect(t, 1)
 	wantFailure(t, func(t testing.TB) { expect(t, 2) }, "has dropped 1 element as too late, but was expected to drop 2")
 }
 
 func TestAProgramCanAcceptDroppedRows(t *testing.T) {
-	var late model.LateData[Order]
-	for _, accept := range []model.Option{model.ExpectDrops(), late.To()} {
+	toLateData := func() model.Option { return new(model.LateData[Order]).To() }
+	for _, accept := range []func() model.Option{model.ExpectDrops, toLateData} {
 		build := func(p *model.Pipeline) error {
 			at := func(o Order) model.Timestamp { return model.TimestampOf(time.UnixMilli(o.Millis)) }
 			orders := message.Read(p, kafkaio.Source(topicNamed("in")), message.Options[Order]{EventTime: at}, model.Name("in"))
 			hourly := transforms.Window(orders, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
-			transforms.Print(transforms.Count(hourly, accept), model.Name("out"))
+			transforms.Print(transforms.Count(hourly, accept()), model.Name("out"))
 			return nil
 		}
 		streamtest.RunJob(t, build, func(job *streamtest.Job) {

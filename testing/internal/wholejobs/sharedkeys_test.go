@@ -14,6 +14,8 @@ import (
 
 const collision = "two rows have the same key"
 
+var needsItsOutage = streamtest.SkipChecks("rows share a key for longer than a running job permits, so the input is valid only with the script's outage")
+
 // onEachKeyedSink runs a test with a function that returns a version of a job, given the sink's key and the query.
 func onEachKeyedSink(t *testing.T, test func(t *testing.T, version func(key, query string) func(*model.Pipeline) error)) {
 	for name, to := range map[string]string{"database": database, "kafka": kafka} {
@@ -47,7 +49,7 @@ func TestRowsExchangeKeysAcrossCheckpointsAndAStop(t *testing.T) {
 			people.Add(`{"id": 2, "seat": 1}`)
 			job.Elapse(time.Hour)
 			seats.Want(t, `{"seat":1,"id":2}`, `{"seat":2,"id":1}`)
-		})
+		}, needsItsOutage)
 	})
 }
 
@@ -86,7 +88,7 @@ func TestRowsThatKeepSharingAKeyFailTheJobUntilARemedyIsApplied(t *testing.T) {
 					}
 					job.Elapse(time.Hour)
 					seats.Want(t, remedy.want...)
-				})
+				}, needsItsOutage)
 			})
 		})
 	}

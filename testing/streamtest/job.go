@@ -44,7 +44,7 @@ import (
 //
 // In the pipeline's functions, package time follows the script's clock. The build function is called for each process, and
 // sees the real clock. The options are [StartAt], [ServerColumns], [Parallelism] (1 by default), [CheckVariations],
-// [CheckContracts], [AssumeDeterministic] and [SkipChecks].
+// [CheckContracts], [AssumeDeterministic], [SkipChecks] and [DeployOn].
 func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), opts ...Option) {
 	t.Helper()
 	o := optionsOf(opts)

@@ -21,7 +21,8 @@ type compactionScheduler struct {
 }
 
 func newCompactionScheduler() *compactionScheduler {
-	c := &compactionScheduler{paused: true}
+	// Only an ingestion calls for a compaction. Otherwise a restart would compact what the previous process had deferred.
+	c := &compactionScheduler{paused: true, deferred: true}
 	c.stateChanged.L = &c.mu
 	return c
 }

@@ -64,3 +64,30 @@ func TestCheckpointsOfOneInsertStaySmall(t *testing.T) {
 		t.Errorf("the last checkpoint has %d files of %d bytes", files, s.Bytes())
 	}
 }
+
+func TestARestartStartsNoNeedlessCompaction(t *testing.T) {
+	disk := vfs.NewMem()
+	open := func() *Store {
+		s, err := Open(disk, stateDir, Options{KeyGroups: 8, Logger: quiet, Synchronous: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	s := open()
+	for i := range sublevelsBeforeCompaction - 2 {
+		applyAndCommit(t, s, changes{puts: [][2]string{{nthStateKey(1, 0), fmt.Sprint(i)}, {nthStateKey(1, 1), "value"}}})
+	}
+	before := s.workingDB.db.levels()
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	s = open()
+	defer s.Close()
+	s.EnableCompactions()
+	s.workingDB.compactions.wait()
+	if after := s.workingDB.db.levels(); after.newBytes != before.newBytes {
+		t.Errorf("the tables were %+v, and are %+v after a restart", before, after)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/testutil/faultapp"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -185,15 +186,17 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 // More tasks are the remedy for a slow sink. The watermarks of a backlog must not keep them from working side by side.
 func TestMoreTasksCatchUpDespiteASlowSink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const tasks = 32 // which can write 160 orders per second, and the backlog in 113 s
+		const tasks = 32 // which can write 160 orders per second, and a minute's backlog in 11.3 s
+		minutes := thorough.Size[int64](1, 10)
+		limit := time.Duration(thorough.Size(20, 120)) * time.Second
 		world := faultapp.NewWorld(30)
 		world.Set(faultapp.SlowSink)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(time.Duration(minutes) * time.Minute)
 
 		s := startFaultAppJobIn(t, world, direct.Runner{Parallelism: tasks}, 0)
-		s.await(2*time.Minute, "the backlog is written", func(r runners.Report) bool {
+		s.await(limit, "the backlog is written", func(r runners.Report) bool {
 			sink := r.Stages[2]
-			return sink.Elements >= 10*60*30
+			return sink.Elements >= minutes*60*30
 		})
 		s.Set(faultapp.None)
 		s.closes(0)

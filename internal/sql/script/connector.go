@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/internal/sql/expr"
@@ -263,6 +264,9 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
+// recordBuffers lets an encoder allocate only its result, in the exact size.
+var recordBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // Encoder returns the function that converts the first columns of a row to a JSON object. A name that is repeated gets
 // a number.
 func Encoder(columns []value.Field, zone *time.Location) func(value.Row) Record {
@@ -274,11 +278,18 @@ func Encoder(columns []value.Field, zone *time.Location) func(value.Row) Record 
 		}
 		keys[i], used[name] = ","+string(value.AppendQuoted(nil, name))+":", true
 	}
+	if len(keys) > 0 {
+		keys[0] = keys[0][1:]
+	}
 	return func(r value.Row) Record {
-		b := make([]byte, 0, 256)
-		for i, c := range columns {
-			b = value.AppendJSON(append(b, keys[i]...), c.Type, r.Get(i), zone)
+		buffer := recordBuffers.Get().(*[]byte)
+		b := append((*buffer)[:0], '{')
+		for i := range columns {
+			b = value.AppendJSON(append(b, keys[i]...), columns[i].Type, r.Get(i), zone)
 		}
-		return Record("{" + string(b[min(len(b), 1):]) + "}")
+		*buffer = append(b, '}')
+		record := Record(*buffer)
+		recordBuffers.Put(buffer)
+		return record
 	}
 }

@@ -109,16 +109,20 @@ func AppendQuoted(b []byte, s string) []byte {
 		Fail("the text %.80q is not valid UTF-8, so JSON cannot represent it; correct the encoding of the input", s)
 	}
 	b = append(b, '"')
-	for _, c := range []byte(s) {
+	copied := 0
+	for i, c := range []byte(s) {
 		if c >= ' ' && c != '"' && c != '\\' {
-			b = append(b, c)
-		} else if i := strings.IndexByte("\"\\\b\f\n\r\t", c); i >= 0 {
-			b = append(b, '\\', `"\bfnrt`[i])
+			continue
+		}
+		b = append(b, s[copied:i]...)
+		copied = i + 1
+		if short := strings.IndexByte("\"\\\b\f\n\r\t", c); short >= 0 {
+			b = append(b, '\\', `"\bfnrt`[short])
 		} else {
 			b = fmt.Appendf(b, `\u%04x`, c)
 		}
 	}
-	return append(b, '"')
+	return append(append(b, s[copied:]...), '"')
 }
 
 // FromJSON converts a JSON value to type t. The empty string stands for a missing value, and is NULL. A string may hold
@@ -149,8 +153,10 @@ func FromJSON(t Type, s string, zone *time.Location) (Value, error) {
 		return Null, invalidText(t, s)
 	}
 	v, err := ParseInput(t, s, zone)
-	if whole, fraction, _ := strings.Cut(s, "."); err != nil && t.Kind.IsInteger() && strings.Trim(fraction, "0") == "" { // some producers write 1.0 for 1
-		return ParseInput(t, whole, zone)
+	if err != nil && t.Kind.IsInteger() {
+		if whole, fraction, _ := strings.Cut(s, "."); strings.Trim(fraction, "0") == "" { // some producers write 1.0 for 1
+			return ParseInput(t, whole, zone)
+		}
 	}
 	return v, err
 }

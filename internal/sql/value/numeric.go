@@ -1,10 +1,12 @@
 package value
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"math/big"
 	"math/bits"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -372,15 +374,22 @@ scan:
 }
 
 func appendNumeric(b []byte, a Value) []byte {
-	digits, scale := digitsOf(a), int(a.Aux)
-	if Sign(a) < 0 {
-		b = append(b, '-')
+	start := len(b)
+	if a.S == "" {
+		b = strconv.AppendInt(b, a.N, 10)
+	} else {
+		b = append(b, a.S...)
 	}
-	if len(digits) <= scale {
-		digits = strings.Repeat("0", scale+1-len(digits)) + digits
+	if b[start] == '-' {
+		start++
 	}
-	if b = append(b, digits[:len(digits)-scale]...); scale > 0 {
-		b = append(append(b, '.'), digits[len(digits)-scale:]...)
+
+	scale := int(a.Aux)
+	if scale == 0 {
+		return b
 	}
-	return b
+	if zeros := scale + 1 - (len(b) - start); zeros > 0 {
+		b = slices.Insert(b, start, bytes.Repeat([]byte{'0'}, zeros)...)
+	}
+	return slices.Insert(b, len(b)-scale, '.')
 }

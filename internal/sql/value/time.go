@@ -231,18 +231,24 @@ func parseClock(s string) (micros int64, rest string) {
 
 // appendTime formats a date or timestamp. JSON has a T before the time, and minutes in every offset.
 func appendTime(b []byte, k Kind, v Value, zone *time.Location, json bool) []byte {
-	layout := "2006-01-02 15:04:05.999999"
-	if k == Date {
-		layout = time.DateOnly
-	} else if json {
-		layout = "2006-01-02T15:04:05.999999"
+	t := v.Time()
+	if k == TimestampTZ {
+		t = t.In(zone)
+	}
+	b = appendDate(b, t)
+	switch {
+	case k == Date:
+		return b
+	case json:
+		b = appendClock(append(b, 'T'), t)
+	default:
+		b = appendClock(append(b, ' '), t)
 	}
 	if k != TimestampTZ {
-		return v.Time().AppendFormat(b, layout)
+		return b
 	}
-	t := v.Time().In(zone)
-	_, offset := t.Zone()
-	switch b = t.AppendFormat(b, layout); {
+
+	switch _, offset := t.Zone(); {
 	case offset%60 != 0:
 		return t.AppendFormat(b, "-07:00:00")
 	case offset%3600 != 0 || json:
@@ -250,3 +256,36 @@ func appendTime(b []byte, k Kind, v Value, zone *time.Location, json bool) []byt
 	}
 	return t.AppendFormat(b, "-07")
 }
+
+// appendDate is AppendFormat with the layout 2006-01-02. Interpreting a layout takes several times as long.
+func appendDate(b []byte, t time.Time) []byte {
+	year, month, day := t.Date()
+	if year < 0 || year > 9999 {
+		return t.AppendFormat(b, time.DateOnly)
+	}
+	b = appendTwoDigits(appendTwoDigits(b, year/100), year%100)
+	b = appendTwoDigits(append(b, '-'), int(month))
+	return appendTwoDigits(append(b, '-'), day)
+}
+
+// appendClock is AppendFormat with the layout 15:04:05.999999.
+func appendClock(b []byte, t time.Time) []byte {
+	hour, minute, second := t.Clock()
+	b = appendTwoDigits(b, hour)
+	b = appendTwoDigits(append(b, ':'), minute)
+	b = appendTwoDigits(append(b, ':'), second)
+
+	micros := t.Nanosecond() / 1000
+	if micros == 0 {
+		return b
+	}
+	b = appendTwoDigits(append(b, '.'), micros/10_000)
+	b = appendTwoDigits(b, micros/100%100)
+	b = appendTwoDigits(b, micros%100)
+	for b[len(b)-1] == '0' {
+		b = b[:len(b)-1]
+	}
+	return b
+}
+
+func appendTwoDigits(b []byte, n int) []byte { return append(b, byte('0'+n/10), byte('0'+n%10)) }

@@ -22,3 +22,21 @@ func TestUTCParserAgreesWithParseTime(t *testing.T) {
 		}
 	}
 }
+
+func TestTimesAreFormattedAsByPackageTime(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	zone := time.FixedZone("", -(5*60+30)*60)
+	for range 20_000 {
+		micros := random.Int64N(20_000*365*Day) - 5_000*365*Day
+		v := Value{N: FloorTo(micros, []int64{1, 10, 1000, 100_000, Second}[random.IntN(5)])}
+		for got, want := range map[string]string{
+			Format(Date.Type(), v, zone):                         v.Time().Format(time.DateOnly),
+			Format(Timestamp.Type(), v, zone):                    v.Time().Format("2006-01-02 15:04:05.999999"),
+			string(AppendJSON(nil, TimestampTZ.Type(), v, zone)): v.Time().In(zone).Format(`"2006-01-02T15:04:05.999999-07:00"`),
+		} {
+			if got != want {
+				t.Fatalf("got %s, want %s", got, want)
+			}
+		}
+	}
+}

@@ -1,7 +1,6 @@
 package filetable
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -92,7 +91,9 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 	}
 	open := func(ctx context.Context, in *filesource.Input) (*jsonDecoder, func() error, error) {
 		next, err := input.Open(ctx, in)
-		d := &jsonDecoder{rowBuilder: r.newBuilder(in.File.Path), slotsByKey: slots, values: make([]span, len(r.slots)), seen: make([]bool, len(r.slots))}
+		d := &jsonDecoder{rowBuilder: r.newBuilder(in.File.Path), slotsByKey: slots, seen: make([]bool, len(r.slots))}
+		d.scanner = jsondecode.NewScanner(len(r.slots), d.resolve)
+		d.scanner.ExtraDepth = 1 // the limit applies to each value
 		d.cursor = in
 		if err == nil {
 			d.notations, err = j.ofSlots(r)
@@ -137,49 +138,19 @@ func (j *jsonFormat) source(r *reading) *filesource.Source[value.Row] {
 type jsonDecoder struct {
 	*rowBuilder
 	slotsByKey map[string]int // -1 for a column that is not needed
-	// members has the keys of the previous row. Most files repeat their order, so a key rarely needs parsing.
-	members   []member
-	padded    []byte // the current row; see [paddingBytes]
-	values    []span // of the current row, by slot
-	seen      []bool
-	notations []notation // by slot
+	scanner    *jsondecode.Scanner
+	seen       []bool
+	notations  []notation // by slot
 }
 
-// A span locates a value in its row. It is zero if the row lacks the value.
-type span struct {
-	start, end int
-	// isPlainString is set for a string that is known to have no escapes.
-	isPlainString bool
-}
-
-// learn parses the key at b[i], which follows the brace or a value, into d.members[n].
-func (d *jsonDecoder) learn(b []byte, i, n int) (field string, err error) {
-	start, ok := jsondecode.SkipSpace(b, i), true
-	if n > 0 {
-		start, ok = jsondecode.SkipSpace(b, start+1), start < len(b) && b[start] == ','
+// resolve returns the slot of a key. A key that is spelled like the column takes precedence.
+func (d *jsonDecoder) resolve(key string) (jsondecode.Target, error) {
+	key = columnOfKey(key)
+	if slot, ok := d.slotsByKey[key]; ok {
+		return jsondecode.Target{Slot: slot, IsExact: true}, nil
 	}
-	end, valid := jsondecode.Skip(b, start)
-	colon := jsondecode.SkipSpace(b, end)
-	if !ok || !valid || b[start] != '"' || colon == len(b) || b[colon] != ':' {
-		return "", errNotObject
-	}
-	key := columnOfKey(value.Unquote(value.View(b[start:end])))
-	slot, exact := d.slotsByKey[key]
-	if !exact {
-		if slot, err = d.slotOfOtherKey(key); err != nil {
-			return "", err
-		}
-	}
-	if n == len(d.members) {
-		d.members = append(d.members, member{})
-	}
-	m := &d.members[n]
-	*m = member{prefix: append(m.prefix[:0], b[i:colon+1]...), slot: slot, folded: !exact}
-	for j, c := range m.prefix[:min(len(m.prefix), 16)] {
-		m.words[j/8] |= uint64(c) << (j % 8 * 8)
-		m.masks[j/8] |= 0xff << (j % 8 * 8)
-	}
-	return "", nil
+	slot, err := d.slotOfOtherKey(key)
+	return jsondecode.Target{Slot: slot}, err
 }
 
 // slotOfOtherKey returns the slot for a key that is not spelled like its column, or -1.
@@ -203,35 +174,25 @@ func (d *jsonDecoder) slotOfOtherKey(key string) (int, error) {
 
 // consume validates an object, and builds its row.
 func (d *jsonDecoder) consume(b []byte) (field string, err error) {
-	if clear(d.values); b[0] != '{' {
+	err = d.scanner.Scan(b)
+	values := d.scanner.Values
+	for i := range values {
+		if values[i].End != 0 {
+			d.seen[i] = true
+		}
+	}
+	if err == jsondecode.ErrNotObject {
 		return "", errNotObject
+	} else if err != nil {
+		return "", err
 	}
-	d.pad(b)
-	for i, n := 1, 0; ; n++ {
-		i, n = d.skipKnown(i, n)
-		if jsondecode.SkipSpace(b, i) == len(b)-1 && b[len(b)-1] == '}' {
-			break
-		}
-		if n >= len(d.members) || !bytes.HasPrefix(b[i:], d.members[n].prefix) {
-			if field, err := d.learn(b, i, n); err != nil {
-				return field, err
-			}
-		}
-		m := &d.members[n]
-		start := jsondecode.SkipSpace(b, i+len(m.prefix))
-		end, ok := jsondecode.Skip(b, start)
-		if !ok {
-			return "", errNotObject
-		}
-		d.record(m, span{start: start, end: end})
-		i = end
-	}
+
 	d.begin()
-	for i := range d.values {
-		at := &d.values[i]
-		s := value.View(b[at.start:at.end])
+	for i := range values {
+		at := &values[i]
+		s := value.View(b[at.Start:at.End])
 		t := &d.slots[i].Type
-		if at.isPlainString {
+		if at.IsPlainString {
 			if t.Kind != value.BigInt && d.setPlain(i, s[1:len(s)-1]) {
 				continue
 			}

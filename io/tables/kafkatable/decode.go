@@ -99,7 +99,11 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 
 	object := "{}"
 	var event envelope
-	if !e.Deleted {
+	switch {
+	case e.Deleted:
+	case !d.debezium && r.resolvedValue == nil:
+		object = value.View(jsondecode.Trim(r.Value)) // the search for its members validates it
+	default:
 		object, err = service.Object(r.Value)
 		if err == nil && d.debezium {
 			event = envelopeOf(object, r.resolvedValue)

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -27,6 +29,8 @@ type Decoder struct {
 	exact, similar map[string]int
 	// structs has the columns that contain a struct.
 	structs []int
+	// scanners has a *jsondecode.Scanner for each concurrent call. Its slots are the columns.
+	scanners sync.Pool
 
 	// These fields are indexed by column.
 	isLenient      []bool
@@ -36,6 +40,7 @@ type Decoder struct {
 // NewDecoder returns the decoder of a table.
 func NewDecoder(t *script.Table) *Decoder {
 	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}}
+	d.scanners.New = func() any { return jsondecode.NewScanner(len(t.Columns), d.resolve) }
 	d.isLenient = LenientColumns(t)
 	d.spellingChecks = make([]atomic.Int32, len(t.Columns))
 	for i, c := range t.Columns {
@@ -66,8 +71,19 @@ func Object(b []byte) (string, error) {
 	return value.View(b), nil
 }
 
+func (d *Decoder) resolve(key string) (jsondecode.Target, error) {
+	if i, ok := d.exact[key]; ok {
+		return jsondecode.Target{Slot: i, IsExact: true}, nil
+	}
+	if i, ok := d.similar[columnname.Fold(key)]; ok {
+		return jsondecode.Target{Slot: i}, nil
+	}
+	return jsondecode.Target{Slot: -1}, nil
+}
+
 // Members appends the JSON value of each column in an object to the empty slice, or "" for a column that it lacks. A key
-// with the exact name is preferred to one that differs in case or underscores.
+// with the exact name is preferred to one that differs in case or underscores. The object must have no surrounding white
+// space. If it is invalid, the error is that of [Object].
 func (d *Decoder) Members(members []string, object string) ([]string, error) {
 	members, err := d.matchColumns(members, object)
 	if err != nil {
@@ -84,60 +100,72 @@ func (d *Decoder) Members(members []string, object string) ([]string, error) {
 }
 
 func (d *Decoder) matchColumns(members []string, object string) ([]string, error) {
-	members = append(members, make([]string, len(d.table.Columns))...)
-	hasOthers := false
-	for key, member := range value.Members(object) {
-		if i, ok := d.exact[key]; ok {
-			members[i] = member
-		} else {
-			hasOthers = true
-		}
+	s := d.scanners.Get().(*jsondecode.Scanner)
+	defer d.scanners.Put(s)
+
+	data := unsafe.Slice(unsafe.StringData(object), len(object)) // it is only read
+	if s.Scan(data) != nil || !s.IsUTF8(data) {
+		_, err := Object(data)
+		return nil, err
 	}
-	if !hasOthers || !slices.Contains(members, "") {
-		return members, nil
+	for _, at := range s.Values {
+		members = append(members, object[at.Start:at.End])
 	}
-	for key, member := range value.Members(object) {
-		if _, ok := d.exact[key]; ok {
-			continue
-		}
-		i, ok := d.similar[columnname.Fold(key)]
-		if ok && members[i] == "" {
-			members[i] = member
-		} else if ok && members[i] != member && value.Member(object, d.table.Columns[i].Name) == "" {
-			return nil, fmt.Errorf("several keys match column %s; declare it with the exact name, such as \"%s\"", d.table.Columns[i].Name, key)
-		}
+	if s.HasCollision {
+		return members, d.checkAmbiguity(members, object)
 	}
 	return members, nil
 }
 
-// Row converts the result of Members for the given object.
+// checkAmbiguity returns an error if a column has no exact key, and its similar keys have different values.
+func (d *Decoder) checkAmbiguity(members []string, object string) error {
+	hasExactKey := make([]bool, len(members))
+	for key := range value.Members(object) {
+		if i, ok := d.exact[key]; ok {
+			hasExactKey[i] = true
+		}
+	}
+	for key, member := range value.Members(object) {
+		target, _ := d.resolve(key)
+		if i := target.Slot; i >= 0 && !hasExactKey[i] && members[i] != member {
+			return fmt.Errorf("several keys match column %s; declare it with the exact name, such as \"%s\"", d.table.Columns[i].Name, key)
+		}
+	}
+	return nil
+}
+
+// Row converts the result of Members for the given object. It converts the unused columns too, because an invalid value must
+// reject the message whatever the queries are, and because the error of a query shows the whole row.
 func (d *Decoder) Row(members []string, object string) (value.Row, error) {
-	var scratch [256]byte
+	var scratch [512]byte
 	b := value.StartRow(scratch[:0], len(members))
-	for i, c := range d.table.Columns {
+	for i := range d.table.Columns {
+		c := &d.table.Columns[i]
 		v, err := value.FromJSON(c.Type, members[i], d.table.Zone)
 		switch {
 		case err != nil:
-			return "", invalidColumn(c, err)
+			return "", invalidColumn(*c, err)
 		case members[i] == "" && d.table.NotNull[i]:
 			return "", fmt.Errorf("the message lacks column %s, which must not be NULL%s", c.Name, syntax.Suggest(c.Name, d.undeclaredKeys(object)))
 		case v.Null && d.table.NotNull[i]:
-			return "", nullColumn(c)
+			return "", nullColumn(*c)
 		}
-		if err := d.checkSpelling(i, members[i] != "", object); err != nil {
-			return "", err
+		if d.spellingChecks[i].Load() < spellingChecks {
+			if err := d.checkSpelling(i, members[i] != "", object); err != nil {
+				return "", err
+			}
 		}
-		b = value.Set(b, 0, i, c.Type.Kind, value.Project(c.Type, v))
+		if c.Type.Kind.IsJSON() {
+			v = value.Project(c.Type, v)
+		}
+		b = value.Set(b, 0, i, c.Type.Kind, v)
 	}
 	return value.Row(b), nil
 }
 
 // Decode converts a JSON object.
 func (d *Decoder) Decode(data []byte) (value.Row, error) {
-	object, err := Object(data)
-	if err != nil {
-		return "", err
-	}
+	object := value.View(jsondecode.Trim(data))
 	var scratch [32]string
 	members, err := d.Members(scratch[:0], object)
 	if err != nil {

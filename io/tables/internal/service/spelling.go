@@ -17,9 +17,6 @@ const spellingChecks = 100
 // its name.
 func (d *Decoder) checkSpelling(column int, isPresent bool, object string) error {
 	checks := &d.spellingChecks[column]
-	if checks.Load() >= spellingChecks {
-		return nil
-	}
 	if isPresent || d.isLenient[column] || !d.table.Used[column] {
 		checks.Store(spellingChecks)
 		return nil

@@ -1,6 +1,7 @@
-// Package jsondecode decodes JSON records for the file and Kafka connectors.
+// Package jsondecode decodes JSON records for the connectors. A [Scanner] locates the members of an object, for the tables of
+// SQL and for structs. A [Decoder] converts a record to a Go value.
 //
-// The result matches encoding/json, with these exceptions:
+// The result of a Decoder matches encoding/json, with these exceptions:
 //
 //   - A key that matches a field exactly wins over keys that differ in case.
 //   - In an interface value, a number that would lose precision as a float64 becomes a json.Number.
@@ -62,7 +63,7 @@ type Decoder struct {
 	opts            Options
 	shape           *Shape
 	err             error
-	fastPathDecoder valueDecoder // nil unless the type is a struct that flat.go supports
+	fastPathDecoder *flatDecoder // nil unless the type is a struct that flat.go supports
 	// maxUncheckedRecordBytes is the record size up to which MaxDecodedBytes cannot be exceeded.
 	maxUncheckedRecordBytes int
 	hasUpperCaseField       bool // a field name has an upper-case letter
@@ -82,7 +83,7 @@ func New(t reflect.Type, opts Options) *Decoder {
 	d.shape, _ = ShapeOf(t, false) // an unsupported field is an error only if a record has a value for it
 	d.analyzeShape(d.shape, opts.Times.Layout, map[*Shape]bool{})
 	if d.shape.Kind == Struct {
-		d.fastPathDecoder = flatDecoderOf(t, d.shape, nil)
+		d.fastPathDecoder = newFlatDecoder(t, d.shape)
 	}
 	return d
 }
@@ -123,9 +124,9 @@ func (d *Decoder) Decode(b []byte, pointer any) error {
 	if d.err != nil {
 		return d.err
 	}
-	if d.fastPathDecoder != nil && !d.inspectAll.Load() && len(b) > 0 {
+	if d.fastPathDecoder != nil && !d.inspectAll.Load() {
 		v := reflect.ValueOf(pointer)
-		if end := d.fastPathDecoder(b, 0, v.UnsafePointer()); end >= 0 && SkipSpace(b, end) == len(b) {
+		if d.fastPathDecoder.decodeRecord(b, v.UnsafePointer()) {
 			return nil
 		}
 		v.Elem().SetZero()

@@ -1,14 +1,15 @@
 package jsondecode
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/json"
-	"math/bits"
+	"errors"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -16,37 +17,46 @@ import (
 	"github.com/millrace/millrace/io/internal/timetext"
 )
 
-// Most records decode into structs of strings, numbers and times. This file decodes such structs in one pass and,
-// unlike the JSON library, does not copy the record. It reports no errors: on any unusual input it stops, and the JSON
-// library decodes the record from the start.
+// Most records decode into structs of strings, numbers and times. This file converts the values that a [Scanner] has found to
+// the fields of such structs. It reports no errors: on any unusual input it stops, and the JSON library decodes the record
+// from the start.
 
-// A valueDecoder decodes the value at b[i], which is not null, into the zero value at p. It returns the index after
-// the value, or -1 to give up.
-type valueDecoder func(b []byte, i int, p unsafe.Pointer) int
+// A valueDecoder decodes a valid value that is not null into the zero value at p, or reports false to give up. For a struct,
+// s has scanned the value itself. For other types, s has scanned the enclosing object.
+type valueDecoder func(s *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool
 
-// flatDecoderOf returns the decoder of t, whose shape is s, or nil if t is not supported. The outer argument lists
-// the types that enclose t.
-func flatDecoderOf(t reflect.Type, s *Shape, outer []reflect.Type) valueDecoder {
+// A flatType is a type that this file supports.
+type flatType struct {
+	decode valueDecoder
+	// object is set for a struct, and for a pointer to one.
+	object *flatStruct
+}
+
+// flatTypeOf describes t, whose shape is s. The result is zero if t is not supported. The outer argument lists the types
+// that enclose t.
+func flatTypeOf(t reflect.Type, s *Shape, outer []reflect.Type) flatType {
 	switch methods := reflect.PointerTo(t); {
 	case t == timeType:
-		return decodeTime
+		return flatType{decode: decodeTime}
 	case methods.Implements(reflect.TypeFor[json.Unmarshaler]()), methods.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()),
 		t == reflect.TypeFor[json.Number](), slices.Contains(outer, t):
-		return nil
+		return flatType{}
 	case t.Kind() == reflect.Struct:
-		return structDecoderOf(s, append(outer, t))
+		return flatStructOf(s, append(outer, t))
 	case t.Kind() != reflect.Pointer:
-		return scalarDecoders[t.Kind()]
+		return flatType{decode: scalarDecoders[t.Kind()]}
 	}
-	elem, elemType := flatDecoderOf(t.Elem(), s, append(outer, t)), t.Elem()
-	if elem == nil {
-		return nil
+
+	elemType := t.Elem()
+	elem := flatTypeOf(elemType, s, append(outer, t))
+	if elem.decode == nil {
+		return flatType{}
 	}
-	return func(b []byte, i int, p unsafe.Pointer) int {
+	return flatType{object: elem.object, decode: func(s *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool {
 		target := reflect.New(elemType).UnsafePointer()
 		*(*unsafe.Pointer)(p) = target
-		return elem(b, i, target)
-	}
+		return elem.decode(s, record, at, target)
+	}}
 }
 
 var scalarDecoders = map[reflect.Kind]valueDecoder{
@@ -55,232 +65,192 @@ var scalarDecoders = map[reflect.Kind]valueDecoder{
 	reflect.Uint: decodeInt[uint], reflect.Uint8: decodeInt[uint8], reflect.Uint16: decodeInt[uint16], reflect.Uint32: decodeInt[uint32], reflect.Uint64: decodeInt[uint64],
 }
 
-type structDecoder struct {
-	shape  *Shape
-	fields []flatField
-	// fieldsByNameLength[n] is a bit set of the fields whose name length, modulo 32, is n.
-	fieldsByNameLength [32]uint64
-	depth              int
-	// expectedMembers has the members of the first object that was decoded. Most producers repeat its key order.
-	expectedMembers atomic.Pointer[[]expectedMember]
+type flatStruct struct {
+	shape       *Shape
+	fields      []flatField
+	isOutermost bool
 }
 
 type flatField struct {
-	name   string
-	bit    uint64 // identifies the field in a set
+	flatType
 	offset uintptr
-	decode valueDecoder
 }
 
-func structDecoderOf(s *Shape, outer []reflect.Type) valueDecoder {
+func flatStructOf(s *Shape, outer []reflect.Type) flatType {
 	if len(s.Fields) > 64 {
-		return nil
+		return flatType{}
 	}
-	d := &structDecoder{shape: s, depth: len(outer)}
-	for n, f := range s.Fields {
+	d := &flatStruct{shape: s, isOutermost: len(outer) == 1}
+	for _, f := range s.Fields {
 		var offset uintptr
 		field := reflect.StructField{Type: s.Type}
 		for _, index := range f.Index {
 			if field.Type.Kind() != reflect.Struct { // an embedded pointer
-				return nil
+				return flatType{}
 			}
 			field = field.Type.Field(index)
 			offset += field.Offset
 		}
-		decode := flatDecoderOf(field.Type, f.Shape, outer)
-		if decode == nil || !field.IsExported() || strings.Contains(field.Tag.Get("json"), ",string") || strings.ContainsFunc(f.Name, isUnsupportedNameRune) {
-			return nil
+		t := flatTypeOf(field.Type, f.Shape, outer)
+		if t.decode == nil || !field.IsExported() || strings.Contains(field.Tag.Get("json"), ",string") || strings.ContainsFunc(f.Name, isUnsupportedNameRune) {
+			return flatType{}
 		}
-		d.fields = append(d.fields, flatField{f.Name, 1 << n, offset, decode})
-		d.fieldsByNameLength[len(f.Name)%32] |= 1 << n
+		d.fields = append(d.fields, flatField{t, offset})
 	}
-	return d.decode
+	return flatType{decode: d.decode, object: d}
 }
 
 func isUnsupportedNameRune(r rune) bool {
 	return r < ' ' || r > '~' || strings.ContainsRune("\"'`\\", r)
 }
 
-func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
-	if b[i] != '{' {
-		return -1
-	}
-	var expected, learned []expectedMember
-	known := d.expectedMembers.Load()
-	if known != nil {
-		expected = *known
-	}
-	var resembled uint64 // the fields of which an unused key may be a misspelling
-	i++
-	for seen, next := uint64(0), 0; ; { // next is 0 only for the first member
-		if next < len(expected) {
-			first := next
-			if i, next = decodeExpectedMembers(expected, next, b, i, p); i < 0 {
-				return -1
-			}
-			if next > first {
-				decoded := expected[next-1].matchedFieldsMask&^expected[first].matchedFieldsMask | expected[first].bit
-				if seen&decoded != 0 {
-					return -1
-				}
-				seen |= decoded
-			}
-		}
-		start := i
-		if i = SkipSpace(b, i); hasByteAt(b, i, '}') {
-			// A recordInspector decides whether the object has its fields under other keys.
-			if resembled&^seen != 0 || seen == 0 && next > 0 && d.depth == 1 {
-				return -1
-			}
-			// An expected key is not parsed, so it must not resemble a field.
-			if len(learned) > 0 && resembled == 0 {
-				d.expectedMembers.Store(new(learned))
-			}
-			return i + 1
-		}
-		var n int
-		if i, n = d.decodeKey(b, i, next == 0, &resembled); i < 0 || i == len(b) {
-			return -1
-		}
-		var field *flatField
-		if n >= 0 {
-			if field = &d.fields[n]; seen&field.bit != 0 {
-				return -1
-			}
-			seen |= field.bit
-		}
-		if known == nil && len(learned) < maxExpectedMembers {
-			learned = append(learned, newExpectedMember(b[start:i], field, seen))
-		}
-		next = nextExpectedMember(expected, next, field)
-		var ok bool
-		if field != nil && b[i] != 'n' {
-			i = field.decode(b, i, unsafe.Add(p, field.offset))
-			ok = i >= 0
+// A flatScanner scans the objects of one struct. It has a slot for each field, and then one for a misspelling of each field.
+type flatScanner struct {
+	*Scanner
+	// byField has the scanner that the decoder of each field needs.
+	byField []*flatScanner
+}
+
+var errUnusualKey = errors.New("the key needs an inspection")
+
+func (d *flatStruct) newScanner() *flatScanner {
+	s := new(flatScanner)
+	s.Scanner = NewScanner(2*len(d.fields), func(key string) (Target, error) { return d.resolve(s, key) })
+	for _, f := range d.fields {
+		if f.object != nil {
+			s.byField = append(s.byField, f.object.newScanner())
 		} else {
-			i, ok = skipValue(b, i, d.depth)
-		}
-		if !ok {
-			return -1
+			s.byField = append(s.byField, s)
 		}
 	}
+	return s
 }
 
-// decodeKey decodes the text before a member's value: a comma (except for the first member), the key and a colon. It
-// returns the offset of the value, or -1 if the text is not in that form. It also returns the index of the field that
-// matches the key, or -1. In the latter case, it adds the fields with a similar name to the bit set resembled.
-func (d *structDecoder) decodeKey(b []byte, i int, first bool, resembled *uint64) (value, field int) {
-	if !first {
-		if !hasByteAt(b, i, ',') {
-			return -1, -1
+func (d *flatStruct) resolve(s *flatScanner, key string) (target Target, err error) {
+	if strings.ContainsFunc(key, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return target, errUnusualKey
+	}
+	target.Slot = d.shape.FindField([]byte(key))
+	if target.Slot >= 0 {
+		if d.fields[target.Slot].object != nil {
+			target.Nested = s.byField[target.Slot].Scanner
 		}
-		i = SkipSpace(b, i+1)
+		return target, nil
 	}
-	end := plainStringEnd(b, i+1)
-	colon := SkipSpace(b, end+1)
-	if !hasByteAt(b, i, '"') || !hasByteAt(b, end, '"') || !hasByteAt(b, colon, ':') {
-		return -1, -1
-	}
-	key := b[i+1 : end]
-	field = d.find(key)
-	if field < 0 {
-		d.shape.resembling(key, func(n int) { *resembled |= 1 << n })
-	}
-	return SkipSpace(b, colon+1), field
+
+	d.shape.resembling([]byte(key), func(field int) {
+		if target.Slot >= 0 {
+			err = errUnusualKey
+		}
+		target.Slot = len(d.fields) + field
+	})
+	return target, err
 }
 
-// find returns the field that matches an ASCII key, exactly or else ignoring case, or -1.
-func (d *structDecoder) find(key []byte) int {
-	found := -1
-	for set := d.fieldsByNameLength[len(key)%32]; set != 0; set &= set - 1 {
-		n := bits.TrailingZeros64(set)
-		switch name := d.fields[n].name; {
-		case len(name) != len(key) || name[0]|0x20 != key[0]|0x20:
-		case name == string(key):
-			return n
-		case found < 0 && strings.EqualFold(name, unsafe.String(&key[0], len(key))):
-			found = n
+func (d *flatStruct) decode(s *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool {
+	if record[at.Start] != '{' || s.HasCollision {
+		return false
+	}
+
+	// A recordInspector decides whether an object has its fields under other keys.
+	hasField := false
+	values, misspelled := s.Values[:len(d.fields)], s.Values[len(d.fields):]
+	for i := range values {
+		value := &values[i]
+		if value.End == 0 {
+			if misspelled[i].End != 0 {
+				return false
+			}
+			continue
+		}
+		hasField = true
+		f := &d.fields[i]
+		if record[value.Start] != 'n' && !f.decode(s.byField[i], record, value, unsafe.Add(p, f.offset)) {
+			return false
 		}
 	}
-	return found
+	return hasField || !d.isOutermost
 }
 
-func decodeString(b []byte, i int, p unsafe.Pointer) int {
-	if b[i] != '"' {
-		return -1
+// A flatDecoder decodes the records of a struct. It is safe for concurrent use.
+type flatDecoder struct {
+	flatType
+	scanners sync.Pool
+}
+
+// newFlatDecoder returns the decoder of t, whose shape is s, or nil if t is not supported.
+func newFlatDecoder(t reflect.Type, s *Shape) *flatDecoder {
+	d := &flatDecoder{flatType: flatTypeOf(t, s, nil)}
+	if d.object == nil {
+		return nil
 	}
-	if end := plainStringEnd(b, i+1); hasByteAt(b, end, '"') {
-		*(*string)(p) = string(b[i+1 : end])
-		return end + 1
+	d.scanners.New = func() any { return d.object.newScanner() }
+	return d
+}
+
+// decodeRecord decodes a record into the zero value at p, or reports false to give up.
+func (d *flatDecoder) decodeRecord(record []byte, p unsafe.Pointer) bool {
+	s := d.scanners.Get().(*flatScanner)
+	ok := s.Scan(record) == nil && d.decode(s, record, &s.Object, p)
+	d.scanners.Put(s)
+	return ok
+}
+
+func decodeString(s *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool {
+	if record[at.Start] != '"' {
+		return false
 	}
-	end, ok := skipString(b, i)
-	if !ok {
-		return -1
-	}
-	if text := b[i+1 : end-1]; !slices.Contains(text, '\\') && utf8.Valid(text) {
+	text := record[at.Start+1 : at.End-1]
+	if (at.IsPlainString || bytes.IndexByte(text, '\\') < 0) && s.IsUTF8(text) {
 		*(*string)(p) = string(text)
-	} else if json.Unmarshal(b[i:end], (*string)(p)) != nil {
-		return -1
+		return true
 	}
-	return end
+	return json.Unmarshal(record[at.Start:at.End], (*string)(p)) == nil
 }
 
-func decodeBool(b []byte, i int, p unsafe.Pointer) int {
-	end, ok := skipLiteral(b, i, "true")
-	if *(*bool)(p) = ok; !ok {
-		if end, ok = skipLiteral(b, i, "false"); !ok {
-			return -1
-		}
-	}
-	return end
+func decodeBool(_ *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool {
+	first := record[at.Start]
+	*(*bool)(p) = first == 't'
+	return first == 't' || first == 'f'
 }
 
-// decodeInt decodes only the sign and digits of a number. If a fraction or an exponent follows, the caller finds no
-// delimiter after the digits and falls back to the JSON library.
-func decodeInt[I int | int8 | int16 | int32 | int64 | uint | uint8 | uint16 | uint32 | uint64](b []byte, i int, p unsafe.Pointer) int {
-	negative := b[i] == '-'
+func decodeInt[I int | int8 | int16 | int32 | int64 | uint | uint8 | uint16 | uint32 | uint64](_ *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool {
+	digits := record[at.Start:at.End]
+	negative := digits[0] == '-'
 	if negative {
-		i++
+		digits = digits[1:]
 	}
-	start, magnitude := i, uint64(0)
-	for ; i < len(b) && b[i]-'0' <= 9; i++ {
-		magnitude = magnitude*10 + uint64(b[i]-'0')
+	var magnitude uint64
+	for _, c := range digits {
+		if c-'0' > 9 {
+			return false
+		}
+		magnitude = magnitude*10 + uint64(c-'0')
 	}
 	n := int64(magnitude)
-	if digits := i - start; digits == 0 || digits > 19 || n < 0 || b[start] == '0' && (digits > 1 || negative) {
-		return -1
+	if len(digits) > 19 || n < 0 {
+		return false
 	}
 	if negative {
 		n = -n
 	}
-	if v := I(n); int64(v) != n || v < 0 != negative {
-		return -1
-	}
-	*(*I)(p) = I(n)
-	return i
+	v := I(n)
+	*(*I)(p) = v
+	return int64(v) == n && v < 0 == negative
 }
 
-func decodeFloat[F float32 | float64](b []byte, i int, p unsafe.Pointer) int {
-	end, ok := skipNumber(b, i)
-	if !ok {
-		return -1
-	}
-	f, err := strconv.ParseFloat(unsafe.String(&b[i], end-i), 8*int(unsafe.Sizeof(F(0))))
-	if err != nil {
-		return -1
-	}
+func decodeFloat[F float32 | float64](_ *flatScanner, record []byte, at *Span, p unsafe.Pointer) bool {
+	f, err := strconv.ParseFloat(unsafe.String(&record[at.Start], at.End-at.Start), 8*int(unsafe.Sizeof(F(0))))
 	*(*F)(p) = F(f)
-	return end
+	return err == nil
 }
 
-func decodeTime(b []byte, i int, p unsafe.Pointer) int {
-	end := plainStringEnd(b, i+len(`"2006-01-02T15:04:05`)) // skip the fixed-width prefix, which both time parsers validate
-	if b[i] != '"' || !hasByteAt(b, end, '"') {
-		return -1
+func decodeTime(_ *flatScanner, record []byte, at *Span, p unsafe.Pointer) (ok bool) {
+	quoted := record[at.Start:at.End]
+	if quoted[0] != '"' || !at.IsPlainString && bytes.IndexByte(quoted, '\\') >= 0 {
+		return false
 	}
-	t, ok := (*time.Time)(p), false
-	if *t, ok = timetext.ParseUTC(b[i+1 : end]); !ok && (!isRFC3339(b[i:end+1]) || t.UnmarshalJSON(b[i:end+1]) != nil) {
-		return -1
-	}
-	return end + 1
+	t := (*time.Time)(p)
+	*t, ok = timetext.ParseUTC(quoted[1 : len(quoted)-1])
+	return ok || isRFC3339(quoted) && t.UnmarshalJSON(quoted) == nil
 }

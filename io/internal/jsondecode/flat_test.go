@@ -37,7 +37,7 @@ var flatRecords = New(reflect.TypeFor[flatRecord](), Options{})
 // checkFlat compares the flat decoder's result with that of encoding/json, unless the flat decoder declines the input.
 func checkFlat(t interface{ Fatalf(string, ...any) }, b []byte) (accepted bool) {
 	var got, want flatRecord
-	if len(b) == 0 || flatRecords.fastPathDecoder(b, 0, unsafe.Pointer(&got)) != len(b) {
+	if !flatRecords.fastPathDecoder.decodeRecord(b, unsafe.Pointer(&got)) {
 		return false
 	}
 	if err := json.Unmarshal(b, &want); err != nil || !reflect.DeepEqual(got, want) {
@@ -70,7 +70,7 @@ func TestFlatDecoderMatchesEncodingJSON(t *testing.T) {
 	})
 }
 
-// The decoder predicts keys from its first record, so each record here follows a similar one.
+// The decoder predicts keys from earlier records, so each record here follows a similar one.
 func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
 	members := strings.Fields(`"s":"a" "S":"b" "i":-12 "I":3 "x":"y" "xs":[1] "in":{"n":1,"x":"..............................."} "b":true "a_key_that_is_too_long_to_expect":0 "f":null` +
 		` "opt":null "y":12 "z":1.5e3 "w":"é\n" "at":"2024-02-29T00:00:00Z" "a_key_of_three_words":-1`)
@@ -82,7 +82,7 @@ func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
 		for range 30 {
 			var got, want flatRecord
 			b := []byte(record)
-			if d.fastPathDecoder(b, 0, unsafe.Pointer(&got)) == len(b) {
+			if d.fastPathDecoder.decodeRecord(b, unsafe.Pointer(&got)) {
 				if err := json.Unmarshal(b, &want); err != nil || !reflect.DeepEqual(got, want) {
 					t.Fatalf("%s\ngot  %+v\nwant %+v, %v", b, got, want, err)
 				}

@@ -1,10 +1,5 @@
 package jsondecode
 
-import (
-	"encoding/binary"
-	"math/bits"
-)
-
 // Skip validates the JSON value that starts at b[i], and returns the index after it. If the value is invalid, it
 // returns the index of the error. It accepts the same values as [encoding/json.Valid], several times faster.
 func Skip(b []byte, i int) (end int, ok bool) {
@@ -87,18 +82,14 @@ var isSpecialStringByte = func() (table [256]bool) {
 	return table
 }()
 
-// plainStringEnd returns the index of the first control character, quote, backslash or non-ASCII byte at or after b[i],
-// or len(b).
+// plainStringEnd returns the index of the first control character, quote or backslash at or after b[i], or len(b).
 func plainStringEnd(b []byte, i int) int {
 	for ; i+8 <= len(b); i += 8 {
-		// The subtractions test eight bytes at once for a control character, a quote and a backslash. Each sets the high
-		// bit of the first matching byte. A borrow can cause false matches, but only in later bytes.
-		w := binary.LittleEndian.Uint64(b[i : i+8 : i+8])
-		if hits := (w | (w - ' '*onePerByte) | (w ^ '"'*onePerByte - onePerByte) | (w ^ '\\'*onePerByte - onePerByte)) &^ lowSevenBitsMask; hits != 0 {
-			return i + bits.TrailingZeros64(hits)/8
+		if ends := endsOfString(wordAt(b, i)); ends != 0 {
+			return i + firstMarked(ends)
 		}
 	}
-	for i < len(b) && b[i] < 0x80 && !isSpecialStringByte[b[i]] {
+	for i < len(b) && !isSpecialStringByte[b[i]] {
 		i++
 	}
 	return i

@@ -44,7 +44,7 @@ func TestOnlyAnEvidentMisspellingIsInvalid(t *testing.T) {
 			for _, first := range []string{`{"id":1,"user_id":1}`, `{"id":1,"userId":1,"user_id":1}`} {
 				d := New(row, Options{})
 				wantDecoding(t, d, row, first, "")
-				wantDecoding(t, d, row, record+strings.Repeat(" ", maxExpectedBytes), want)
+				wantDecoding(t, d, row, record, want)
 			}
 		}
 		remedy := reflect.TypeFor[optional]()

@@ -80,16 +80,13 @@ func (t Time) Append(b []byte, n int64) []byte {
 		}
 	}
 
-	b = append(b, '"')
-	switch at := time.UnixMicro(micros).UTC(); t.Kind {
-	case value.Date:
-		b = at.AppendFormat(b, time.DateOnly)
-	case value.Timestamp:
-		b = at.AppendFormat(b, "2006-01-02T15:04:05.999999")
+	switch t.Kind {
+	case value.Date, value.Timestamp:
+		return value.AppendJSON(b, t.Kind.Type(), value.Value{N: micros}, time.UTC)
 	case value.TimestampTZ:
-		b = at.AppendFormat(b, time.RFC3339Nano)
+		b = time.UnixMicro(micros).UTC().AppendFormat(append(b, '"'), time.RFC3339Nano)
 	default:
-		b = value.Append(b, value.Interval.Type(), value.Value{N: micros}, time.UTC)
+		b = value.Append(append(b, '"'), value.Interval.Type(), value.Value{N: micros}, time.UTC)
 	}
 	return append(b, '"')
 }

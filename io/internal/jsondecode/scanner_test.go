@@ -92,13 +92,11 @@ func checkValues(t *testing.T, s *Scanner, input, object []byte) {
 
 // The first input teaches the scanner its predictions.
 func FuzzScannerAgreesWithEncodingJSON(f *testing.F) {
-	nested := func(depth int) string { return strings.Repeat("[", depth) + strings.Repeat("]", depth) }
 	for _, seed := range []string{
 		regularInput, ``, ` `, `{}`, ` { } `, `[]`, `null`, `{,}`, `{,"a":1}`, `{"a":1,}`, `{"a":1"bb":2}`, `{"a"}`, `{"a":}`, `{1:2}`, `{"a":1}{}`, "{}\x00",
 		`{"bb":1,"a":2}`, `{"a":1,"a":2}`, `{"A":1,"a":2,"A":3}`, `{"BB":1,"Bb":2}`, `{"\u0061":"\n","":0,"É":"é"}`, "{\n  \"a\" : 1 ,\n  \"c\":  [ ]\n}\n",
 		`{"a":-0,"c":-0.0,"bb":1e5}`, `{"a":-01}`, `{"a":-}`, `{"a":-"x"}`, `{"a":1.2.3}`, `{"a":truex}`, `{"a":"\u12`, `{"a":"\`, `{"a\`,
 		"{\"a\":\"\xff\"}", "{\"\xff\":1}", "{\"in\":{\"a\":\"\xc3\"}}", `{"in":{"a":1,"A":2},"in":{"c":{}}}`, `{"in":7}`,
-		`{"a":` + nested(9999) + `}`, `{"a":` + nested(10000) + `}`, `{"in":{"a":` + nested(9998) + `}}`, `{"in":{"a":` + nested(9999) + `}}`,
 	} {
 		f.Add([]byte(regularInput), []byte(seed))
 	}
@@ -124,6 +122,15 @@ func TestPredictedKeysDoNotHideInvalidJSON(t *testing.T) {
 			check(changed + regularInput[i:])
 			check(changed + regularInput[i+1:])
 		}
+	}
+}
+
+func TestScannerHasTheDepthLimitOfEncodingJSON(t *testing.T) {
+	s := newCheckedScanner()
+	for depth := maxDepth - 2; depth <= maxDepth; depth++ {
+		arrays := strings.Repeat("[", depth) + strings.Repeat("]", depth)
+		s.check(t, []byte(`{"a":`+arrays+`}`))
+		s.check(t, []byte(`{"in":{"a":`+arrays+`}}`))
 	}
 }
 

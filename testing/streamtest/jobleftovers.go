@@ -56,7 +56,7 @@ func describeLeftovers(saved *inspect.Checkpoint, p *model.Pipeline, names []str
 			states[s.Transform.Name] = append(states[s.Transform.Name], s)
 		}
 	}
-	stateful := slices.DeleteFunc(slices.Clone(p.Nodes()), func(n *model.Node) bool { return states[n.Name] == nil })
+	stateful := slices.DeleteFunc(slices.Clone(p.Nodes()), func(n *model.Node) bool { return states[n.Name] == nil || collectsSidePanes(n) })
 
 	// The name of a stateless transform would make the assertion pass without checking anything.
 	for _, name := range names {
@@ -88,6 +88,21 @@ func describeLeftovers(saved *inspect.Checkpoint, p *model.Pipeline, names []str
 		}
 	}
 	return b.String(), nil
+}
+
+// collectsSidePanes reports whether n is the GroupByKey with which a view assembles each pane of a triggered side input, such
+// as a load of a lookup. Its one key stays for as long as the side input does.
+func collectsSidePanes(n *model.Node) bool {
+	if n.Kind != "GroupByKey" || len(n.Outputs[0].Consumers) != 1 {
+		return false
+	}
+	panes := n.Outputs[0].Consumers[0].Node
+	if panes.Site != n.Site || len(panes.Outputs) != 1 || contracts.HasUserFunction(panes) {
+		return false
+	}
+	return !slices.ContainsFunc(panes.Outputs[0].Consumers, func(c model.Consumer) bool {
+		return !c.Node.Traits.LooksUp || c.Node.Inputs[0] == panes.Outputs[0]
+	})
 }
 
 func describeWatermark(w model.Timestamp) string {

@@ -18,7 +18,7 @@ import (
 //
 //   - again, on a later date, and in other time zones
 //   - with a restart after any step
-//   - as one backlog, and with a watermark that advances as early as it can
+//   - as one backlog, from the start and from each Elapse, and with a watermark that advances as early as it can
 //   - in other orders that the watermark permits
 //   - with several tasks per stage
 //

@@ -29,7 +29,7 @@ const (
 	repeatRemedy  = "a result must not depend on random numbers, the order of a map, or a variable outside its function; derive it from the element, sort the keys, or keep the variable in a state cell (package model/state)"
 	dateRemedy    = "a function reads the clock, as time.Now and time.Since do; use the element's timestamp or a timer, or transforms.FilterByTime for a table"
 	restartRemedy = "a checkpoint saves only state cells (package model/state), in their encoded form; move any counter, map or cache there from a variable or a field"
-	backlogRemedy = "in a backlog, the watermark advances only after many elements, and processing time hardly at all; put transforms.OrderByTime before a function that sets event-time timers, and use event time instead of processing time"
+	backlogRemedy = "in a backlog, the watermark advances only after many elements, and processing time passes before them instead of between them; put transforms.OrderByTime before a function that sets event-time timers, and use event time instead of processing time"
 	promptRemedy  = "a timer fires before a later element only if the watermark has passed it by then, which depends on the other input; put transforms.OrderByTime before a function with event-time timers or expiry"
 	orderRemedy   = "elements arrive in any order that the watermark permits; put transforms.OrderByTime before a stateful function, sort grouped values, and break ties in comparisons"
 	tasksRemedy   = "each task has only some of the keys, and tasks emit in any order; keep state in state cells instead of variables, make a combiner's Merge agree with its Add, and break ties in comparisons"
@@ -103,9 +103,23 @@ func (c *checker) atFewestPositions(prefix string, try func(circumstance string,
 	return everywhere
 }
 
+// backlog also starts one wherever time passes. Only such a backlog delays the input for state that already exists, and that may
+// expire meanwhile.
 func (c *checker) backlog() error {
-	first, last := 0, len(c.Steps)-1
-	if last < 1 {
+	for _, i := range c.positions() {
+		if i > 0 && c.Steps[i].Kind != scriptedjob.Elapse {
+			continue
+		}
+		if report := c.backlogFrom(i); report != nil {
+			return report
+		}
+	}
+	return nil
+}
+
+func (c *checker) backlogFrom(first int) error {
+	last := len(c.Steps) - 1
+	if last <= first {
 		return nil
 	}
 	report := c.tryBacklog(first, last)
@@ -133,10 +147,17 @@ func (c *checker) tryBacklog(first, last int) error {
 			records = append(records, s)
 		}
 	}
+
+	// A backlog of a few last records may be compared where the whole one cannot, but is no substitute for it.
+	var covers kind
+	if first == 0 {
+		covers = backlogKind
+	}
+
 	begin, end := step{Kind: scriptedjob.BeginBacklog}, step{Kind: scriptedjob.EndBacklog}
 	return c.try(variation{
 		circumstance:    fmt.Sprintf("when the input from %s to %s is read as one backlog", c.Steps[first].Label, c.Steps[last].Label),
-		kind:            backlogKind,
+		kind:            covers,
 		remedy:          backlogRemedy,
 		ignoresIdleness: true, // a partition with a backlog is never idle
 		changes:         pace.Pace | pace.Clock,

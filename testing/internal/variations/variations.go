@@ -44,7 +44,7 @@ type Script struct {
 type variation struct {
 	// circumstance completes "the results differ".
 	circumstance, remedy string
-	kind                 kind // "" if nothing may differ by definition
+	kind                 kind // "" if the variation does not count for the coverage
 	changes              pace.Kinds
 	steps                []step
 	parallelism          int
@@ -68,13 +68,31 @@ func Check(t testing.TB, s Script) error {
 	t.Helper()
 	for _, part := range s.splitAtPresets() {
 		c := &checker{t: t, Script: part, coverage: coverage{}, matters: func(*model.Node) bool { return true }}
-		err := c.run(c.checkExceptions, c.repeatFirstRun, c.repeated, c.laterDate, c.inOtherZones, c.removeLateRecords,
-			c.varyPaceAndOrder, c.withConstantLookups, c.checkCoverage)
+		err := c.run(c.checkExceptions, c.repeatFirstRun, c.repeated, c.varyCircumstances, c.checkCoverage)
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// varyCircumstances returns the first difference that a changed circumstance makes.
+func (c *checker) varyCircumstances() error {
+	c.t.Helper()
+	report := firstError(c.laterDate, c.inOtherZones, c.removeLateRecords, c.varyPaceAndOrder, c.withConstantLookups)
+	if report == nil {
+		return nil
+	}
+
+	// A random result may pass the first repetition, and then differ in any variation. A map with two keys has the same
+	// order in seven of eight runs.
+	const repetitions = 24
+	for range repetitions {
+		if random := c.repeated(); random != nil {
+			return random
+		}
+	}
+	return report
 }
 
 func (c *checker) checkExceptions() error {

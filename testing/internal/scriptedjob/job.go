@@ -315,7 +315,7 @@ func (j *Job) Check(s Step) error {
 	i := slices.IndexFunc(j.process.inputs, func(in *input) bool { return in.declaration.Name == s.Source })
 	switch {
 	case i < 0:
-		return fmt.Errorf("this version of the job has no replaced source %q; replace a source before the first step, or just before Upgrade", s.Source)
+		return fmt.Errorf("this version of the job has no replaced source %q; replace a source before the first step, or just before the Upgrade that adds it, and add its records or rows after that Upgrade", s.Source)
 	case s.Partition < 0 || s.Partition >= len(partitions):
 		return fmt.Errorf("the source %q has %s, numbered from 0, and none is %d", s.Source, plural.Format(len(partitions), "partition"), s.Partition)
 	case partitions[0].Ended:

@@ -89,6 +89,7 @@ func (s *replacedSource) Open(ctx context.Context, split source.Split) (_ source
 	if err != nil {
 		return nil, err
 	}
+	r.isResumed = s.feed != nil && r.Progress().Done > 0
 	r.updateWatermark()
 	s.process.readers = append(s.process.readers, r)
 	return r, nil
@@ -115,7 +116,9 @@ type reader struct {
 	watermark model.Timestamp
 	// earliest and latest are the range of the timestamps that it has read.
 	earliest, latest model.Timestamp
-	isClosed         bool
+	// isResumed is set if an earlier process has read some of the records.
+	isResumed bool
+	isClosed  bool
 }
 
 func (r *reader) Unwrap() any        { return r.Reader }

@@ -34,6 +34,9 @@ func (r *reader) status() string {
 	text := plural.Format(r.Progress().Done, "record")
 	if r.earliest <= r.latest {
 		text += fmt.Sprintf(", event times from %v to %v", r.earliest, r.latest)
+		if r.isResumed {
+			text += " since the restart"
+		}
 	}
 	switch {
 	case r.isClosed:

@@ -175,3 +175,57 @@ func TestTheVariationsApplyAPreset(t *testing.T) {
 	test(t, "south")
 	wantFailure(t, func(t testing.TB) { test(t, "north") }, "number: the results differ with a restart after")
 }
+
+func TestARandomResultIsNotBlamedOnAVariation(t *testing.T) {
+	// Like the order of a small map, the result is the same in most runs.
+	calls := 0
+	sometimes := func(Order) string {
+		calls++
+		return fmt.Sprint(calls%6 == 0)
+	}
+	wantFailure(t, testOf(sometimes), "describe: the results differ when the same script runs again")
+}
+
+func TestStateThatExpiresDuringAnOutage(t *testing.T) {
+	testWith := func(expiry state.Option) func(testing.TB) {
+		build := func(p *model.Pipeline) error {
+			sum := state.NewValue[int64]("sum", expiry)
+			add := func(_ context.Context, e *transforms.Keyed[string, int64], out transforms.Output[string]) error {
+				sum.Set(e, sum.Get(e)+e.Value)
+				out.Emit(fmt.Sprint(e.Key, sum.Get(e)))
+				return nil
+			}
+			ordered := transforms.OrderByTime(readAmounts(p), nil)
+			transforms.Print(transforms.DoKeyed(ordered, []state.Cell{sum}, add, model.Name("sum")), model.Name("out"))
+			return nil
+		}
+		return func(t testing.TB) {
+			streamtest.RunJob(t, build, func(job *streamtest.Job) {
+				streamtest.ReplaceSink[string](job, "out")
+				orders := streamtest.ReplaceRawSource(job, "orders", 1)
+
+				// The orders of the south advance the watermark past those of the north.
+				orders.Send(0, order("north", 5, 0), order("south", 1, 1))
+				job.Elapse(time.Hour)
+				orders.Send(0, order("north", 5, 2), order("south", 1, 3), order("east", 1, 4))
+				job.Elapse(24 * time.Hour)
+			})
+		}
+	}
+	testWith(state.ExpireAfterEventTime(12 * time.Hour))(t)
+	wantFailure(t, testWith(state.ExpireAfterProcessingTime(12*time.Hour)), "sum: the results differ", "one backlog", "use event time")
+}
+
+func TestAFailureSaysThatEventTimesAreThoseSinceTheRestart(t *testing.T) {
+	build, _ := mapOrders(func(o Order) string { return o.Shop })
+	wantFailure(t, func(t testing.TB) {
+		streamtest.RunJob(t, build, func(job *streamtest.Job) {
+			out := streamtest.ReplaceSink[string](job, "out")
+			orders := streamtest.ReplaceRawSource(job, "orders", 1)
+			orders.Send(0, order("north", 5, 9))
+			job.Restart()
+			orders.Send(0, order("south", 5, 10))
+			out.Want(t)
+		})
+	}, "2 records, event times from", "since the restart")
+}

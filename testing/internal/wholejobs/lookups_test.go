@@ -229,3 +229,31 @@ func TestAnErrorOfAddCitesTheLineOfTheTest(t *testing.T) {
 		})
 	}, "lookups_test.go: ", `no column "town"`)
 }
+
+func TestALookupIsNotLeakedState(t *testing.T) {
+	t.Run("Go", func(t *testing.T) {
+		streamtest.RunJob(t, feeJob{}.build, func(job *streamtest.Job) {
+			streamtest.ReplaceRawSource(job, "orders", 1)
+			streamtest.ReplaceSource[Fee](job, "fees").Add(Fee{"north", 1})
+			job.Elapse(time.Hour)
+			job.WantNoState(t)
+		})
+	})
+	t.Run("SQL", func(t *testing.T) {
+		testRegions(t, func(job *streamtest.Job, sales, shops *streamtest.Source[string]) {
+			shops.Add(`{"shop": "a", "region": "north"}`)
+			sales.Add(`{"shop": "a"}`)
+			job.WantNoState(t)
+		}, `{"region":"north"}`)
+	})
+}
+
+func TestRowsBeforeTheUpgradeThatAddsTheirTable(t *testing.T) {
+	wantFailure(t, func(t testing.TB) {
+		build, script := mapOrders(func(o Order) string { return o.Shop })
+		streamtest.RunJob(t, build, func(job *streamtest.Job) {
+			script(job)
+			streamtest.ReplaceSource[Fee](job, "fees").Add(Fee{"north", 1})
+		})
+	}, "rows after that Upgrade")
+}

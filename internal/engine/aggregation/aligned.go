@@ -42,6 +42,7 @@ type alignedWindowOp struct {
 	runningTotal               *slidingTotal                   // nil if the combiner cannot unmerge a slice
 	blocks                     *slidingBlocks                  // nil unless the windows are long sliding windows
 	lastWindowAccumulatorCount int                             // total accumulators in the slices of the last sliding window fired
+	lastWindowValueCount       int                             // total values in the sets of the last window fired; see slidingTotal.valuesIn
 
 	lastSlice model.Window // most recently used window slice; lastTable holds its accumulators
 	lastTable *backend.Table
@@ -389,6 +390,7 @@ func (g *alignedWindowOp) fireTable(w model.Window, t *backend.Table, order *sli
 		if g.blocks != nil {
 			g.blocks.lastKeyCount = t.Len()
 		}
+		g.lastWindowValueCount = g.runningTotal.valuesIn(t)
 		g.op.AddToStepWork(t.Len())
 		g.fireOnTimePanes(w, t, order)
 	}
@@ -428,13 +430,14 @@ func (g *alignedWindowOp) setCurrentWindow(w model.Window) {
 }
 
 // selectRunningTotal reports whether the window with the given slices should be computed from the running total. If
-// not, it resets the total. The decision is based on the number of accumulators in the previously fired window, so a
+// not, it resets the total. The decision is based on the accumulators and values in the previously fired window, so a
 // task that fires only one window never builds a total.
 func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
 	if g.runningTotal == nil {
 		return false
 	}
-	isCheaper := g.lastWindowAccumulatorCount >= slidingTotalOverhead/2 && g.runningTotal.isCheaperThanMerging(g.lastWindowAccumulatorCount, max(1, len(g.windowsOf(parts[0]))))
+	load := g.lastWindowAccumulatorCount + g.lastWindowValueCount
+	isCheaper := load >= slidingTotalOverhead/2 && g.runningTotal.isCheaperThanMerging(load, max(1, len(g.windowsOf(parts[0]))))
 	if !isCheaper && g.runningTotal.inUse() {
 		g.runningTotal.reset()
 	}

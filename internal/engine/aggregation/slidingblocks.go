@@ -95,10 +95,10 @@ func (b *slidingBlocks) sliceNumber(start model.Timestamp) int64 {
 }
 
 // mergeWindow merges the slices of w into the empty table into. It returns false if a slice is not fully in memory, or
-// if the operator's running total is cheaper, which it is if the keys are many relative to the slices.
+// if the operator's running total is cheaper.
 func (b *slidingBlocks) mergeWindow(w model.Window, into *backend.Table) bool {
 	from, to := b.sliceNumber(w.Start), b.sliceNumber(w.End)
-	if t, keys := b.g.runningTotal, int64(b.lastKeyCount); t != nil && (3*keys > to-from || t.inUse() && 6*keys > to-from) { // hysteresis avoids repeated rebuilds
+	if b.prefersRunningTotal(to - from) {
 		b.reset()
 		return false
 	}
@@ -116,6 +116,17 @@ func (b *slidingBlocks) mergeWindow(w model.Window, into *backend.Table) bool {
 		from += 1 << shift
 	}
 	return true
+}
+
+// prefersRunningTotal reports whether the running total is cheaper for a window with the given number of slices. The total
+// visits every slice of each window. Blocks instead merge every key several times, with all values of its sets.
+func (b *slidingBlocks) prefersRunningTotal(slices int64) bool {
+	total := b.g.runningTotal
+	if total == nil {
+		return false
+	}
+	merged := int64(b.lastKeyCount + b.g.lastWindowValueCount)
+	return 3*merged > slices || total.inUse() && 6*merged > slices // hysteresis avoids repeated rebuilds
 }
 
 // mergeBlock merges a block or slice into a table, and returns the number of accumulators that it has read.

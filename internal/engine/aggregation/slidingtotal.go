@@ -18,6 +18,9 @@ type CheckedUnmerger interface {
 	// CanUnmerge reports whether an accumulator can be subtracted. One from an earlier version of the job may not be.
 	// The argument points to the accumulator. A type parameter would compile these methods for every combiner.
 	CanUnmerge(acc any) bool
+	// ValueCounter returns a function that counts the values in the sets of an accumulator, each of which costs about one
+	// merge. It returns nil if accumulators have no sets.
+	ValueCounter() func(acc any) int
 }
 
 // A slidingTotal aggregates sliding windows incrementally for an alignedWindowOp whose combiner is a [model.Unmerger].
@@ -33,6 +36,8 @@ type slidingTotal struct {
 	copiesForPanes        bool
 	// isInexact is set if an accumulator could not be subtracted, so that the total must be built again.
 	isInexact bool
+	// countValues is nil unless accumulators have sets; see [CheckedUnmerger].
+	countValues func(acc any) int
 
 	table            *backend.Table
 	refCounts        []uint32 // per table entry: number of slices that contain the key
@@ -60,6 +65,9 @@ func newSlidingTotal(acc *aggregator, hasLatePanes bool) *slidingTotal {
 	}
 	panesOnlyRead := acc.tables.checkedUnmerger != nil && !hasLatePanes
 	t := &slidingTotal{acc: acc, copiesForPanes: !panesOnlyRead && !isReferenceFree(acc.value)}
+	if checked := acc.tables.checkedUnmerger; checked != nil {
+		t.countValues = checked.ValueCounter()
+	}
 	t.reset()
 	return t
 }
@@ -69,6 +77,7 @@ func (t *slidingTotal) reset() {
 	*t = slidingTotal{
 		acc:            t.acc,
 		copiesForPanes: t.copiesForPanes,
+		countValues:    t.countValues,
 		table:          backend.OpenTable(nil, backend.Declaration{}, t.acc.keys.Like(), t.acc.accs.Like()),
 		slices:         map[model.Window]*sliceInRunningTotal{},
 	}
@@ -77,9 +86,22 @@ func (t *slidingTotal) reset() {
 	}
 }
 
+// valuesIn returns the number of values in the sets of a window's accumulators. It returns 0 if t is nil.
+func (t *slidingTotal) valuesIn(window *backend.Table) (n int) {
+	if t == nil || t.countValues == nil {
+		return 0
+	}
+	accs := window.Values.(backend.AccumulatorSlab)
+	window.Each(func(i backend.Entry) bool {
+		n += t.countValues(accs.Value(i))
+		return true
+	})
+	return n
+}
+
 // isCheaperThanMerging reports whether maintaining the running total costs less than merging the slices of each window.
-// The arguments are the number of accumulators per window and the number of windows that share a slice. The running
-// total processes each slice twice, to add and to remove it, whereas merging processes it once per window.
+// The arguments are the number of accumulators and values per window, and the number of windows that share a slice. The
+// running total processes each slice twice, to add and to remove it, whereas merging processes it once per window.
 func (t *slidingTotal) isCheaperThanMerging(load, windows int) bool {
 	saved := load - 2*load/windows
 	return saved >= slidingTotalOverhead || t.inUse() && saved >= slidingTotalOverhead/2 // hysteresis avoids repeated rebuilds

@@ -21,6 +21,22 @@ func (c *Combiner) CanUnmerge(acc any) bool {
 	return a.Layout == c.initial.Layout && !slices.ContainsFunc(a.Slots, func(s Slot) bool { return s.Partial })
 }
 
+// ValueCounter returns a function that counts the different values that an *Accumulator keeps, as for count(DISTINCT). It
+// returns nil if no call keeps values.
+func (c *Combiner) ValueCounter() func(acc any) int {
+	if !slices.ContainsFunc(c.calls, func(call *boundCall) bool { return call.counted }) {
+		return nil
+	}
+	return func(acc any) (n int) {
+		for _, s := range acc.(*Accumulator).Slots {
+			if s.More != nil {
+				n += len(s.More.Words) + len(s.More.Texts)
+			}
+		}
+		return n
+	}
+}
+
 // Unmerge implements [model.Unmerger].
 func (c *Combiner) Unmerge(a, b Accumulator) Accumulator {
 	for i, call := range c.calls {

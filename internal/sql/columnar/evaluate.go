@@ -18,6 +18,7 @@ import (
 // A scope has the expressions that one task evaluates on the same rows. It computes each distinct one only once.
 type scope struct {
 	columns Columns
+	budget  *budget
 	// numbers gives equal expressions the same number, by which nodes has their node.
 	numbers    map[*expr.Expr]int
 	signatures map[string]int
@@ -29,8 +30,8 @@ type scope struct {
 	generation int
 }
 
-func newScope(columns Columns) *scope {
-	return &scope{columns: columns, numbers: map[*expr.Expr]int{}, signatures: map[string]int{}, nodes: map[int]*node{}}
+func newScope(columns Columns, b *budget) *scope {
+	return &scope{columns: columns, budget: b, numbers: map[*expr.Expr]int{}, signatures: map[string]int{}, nodes: map[int]*node{}}
 }
 
 // begin selects the rows for the next results. They must be in ascending order, and there must be at least one.
@@ -88,6 +89,7 @@ func (s *scope) nodeOf(e *expr.Expr) *node {
 	number := s.numberOf(e)
 	if s.nodes[number] == nil {
 		s.nodes[number] = &node{scope: s, compute: s.compile(s.resolve(e))}
+		s.budget.usedNodes++
 	}
 	return s.nodes[number]
 }
@@ -98,6 +100,8 @@ func (s *scope) compile(e *expr.Expr) func() *vector.Vector {
 		return s.constant(e)
 	case e.Column != nil:
 		return s.column(e)
+	case !s.canAfford(e):
+		return s.rowByRow(e, 0)
 	case e.Op == "and" || e.Op == "or":
 		return s.logic(e)
 	case e.Op == "case":
@@ -132,12 +136,17 @@ func (s *scope) hasKernels(e *expr.Expr, known map[*expr.Expr]bool) bool {
 	if e.IsConst() || e.Column != nil || known[e] {
 		return true
 	}
-	isControl := e.Op == "and" || e.Op == "or" || e.Op == "case"
-	if !isControl && !keepsRepresentation(e) && kernelOf(e) == nil {
+	if !worksOnVectors(e) {
 		return false
 	}
 	known[e] = !slices.ContainsFunc(e.Args, func(a *expr.Expr) bool { return !s.hasKernels(a, known) })
 	return known[e]
+}
+
+// worksOnVectors reports whether the operation of e can take all its operands as vectors.
+func worksOnVectors(e *expr.Expr) bool {
+	isControl := e.Op == "and" || e.Op == "or" || e.Op == "case"
+	return isControl || keepsRepresentation(e) || kernelOf(e) != nil
 }
 
 func (s *scope) constant(e *expr.Expr) func() *vector.Vector {
@@ -239,7 +248,7 @@ func (u *subset) moveTo(other *subset, position, i int) {
 // operandsOf returns a node for each operand of an operation that evaluates them on different rows.
 func (s *scope) operandsOf(e *expr.Expr) (nodes []*node) {
 	for _, a := range e.Args {
-		nodes = append(nodes, newScope(s.columns).nodeOf(a))
+		nodes = append(nodes, newScope(s.columns, s.budget).nodeOf(a))
 	}
 	return nodes
 }

@@ -46,9 +46,9 @@ type Selection struct {
 
 // HasKernels reports whether all operations of s work on whole vectors.
 func (s *Selection) HasKernels() bool {
-	scope := newScope(s.Columns)
+	scope := newScope(s.Columns, newBudget())
 	known := map[*expr.Expr]bool{}
-	lacksKernel := func(e *expr.Expr) bool { return !scope.hasKernels(e, known) }
+	lacksKernel := func(e *expr.Expr) bool { return !scope.hasKernels(e, known) || !scope.canAfford(e) }
 	return !slices.ContainsFunc(slices.Concat(s.Where, s.Exprs), lacksKernel)
 }
 
@@ -62,7 +62,7 @@ type Evaluator struct {
 
 // NewEvaluator returns an evaluator of s.
 func (s *Selection) NewEvaluator() *Evaluator {
-	e := &Evaluator{conditions: newFilter(s.Columns, s.Where), outputs: newScope(s.Columns)}
+	e := &Evaluator{conditions: newFilter(s.Columns, s.Where), outputs: newScope(s.Columns, newBudget())}
 	for _, x := range s.Exprs {
 		e.nodes = append(e.nodes, e.outputs.nodeOf(x))
 	}
@@ -132,8 +132,9 @@ type filter struct {
 
 func newFilter(columns Columns, conditions []*expr.Expr) *filter {
 	f := new(filter)
+	shared := newBudget()
 	for _, c := range conditions {
-		f.conditions = append(f.conditions, newScope(columns).nodeOf(c))
+		f.conditions = append(f.conditions, newScope(columns, shared).nodeOf(c))
 	}
 	return f
 }

@@ -50,6 +50,10 @@ type Expr struct {
 // maxSize limits the size of an expression.
 const maxSize = 200_000
 
+// maxUnsharedSize is the size above which [Expr.Compile] looks for repeated operands. Constructs such as nullif and BETWEEN
+// repeat an operand, so nesting them makes the size exponential.
+const maxUnsharedSize = 100
+
 // Of returns a reference to c.
 func Of(c *Column) *Expr { return &Expr{Type: c.Type, Column: c} }
 
@@ -109,6 +113,8 @@ func (e *Expr) Compile(column func(ref *Expr) Eval) Eval {
 		return column(e)
 	} else if v := e.Value; e.Op == "" {
 		return func(unsafe.Pointer) value.Value { return v }
+	} else if e.size > maxUnsharedSize {
+		return e.compileShared(column)
 	}
 	args := make([]Eval, len(e.Args))
 	for i, a := range e.Args {

@@ -19,8 +19,14 @@ type Batch struct {
 // A frame has the shared results for one element.
 type frame struct {
 	element unsafe.Pointer
-	known   uint64 // a bit for each of values
-	values  [64]value.Value
+	// generation counts the elements. A result is valid only in its own generation, so none needs to be cleared.
+	generation uint64
+	results    []sharedResult
+}
+
+type sharedResult struct {
+	value      value.Value
+	generation uint64
 }
 
 // Enter starts the evaluation of an element. The caller passes the result to Evals, and then to Leave.
@@ -33,7 +39,8 @@ func (b *Batch) Enter(element unsafe.Pointer) unsafe.Pointer {
 
 func (b *Batch) newFrame(element unsafe.Pointer) unsafe.Pointer {
 	f := b.frames.Get().(*frame)
-	f.element, f.known = element, 0
+	f.element = element
+	f.generation++
 	return unsafe.Pointer(f)
 }
 
@@ -50,10 +57,16 @@ type step struct {
 	args []*step
 	uses int
 	// cheap is set if computing the step again is faster than storing its result.
-	cheap   bool
+	cheap bool
+	// work is the number of operations that computing a cheap step again takes.
+	work    int
 	eval    Eval
 	inFrame bool // eval takes a frame, not an element
 }
+
+// maxRepeatedWork limits the work of a cheap step. Without it, each level of nullif(nullif(x, 1), 2) would double the
+// work, because nullif uses its operand twice.
+const maxRepeatedWork = 8
 
 // NewBatch compiles expressions. For a reference to a column, the function returns either the expression that defines
 // the column, or the function that reads it.
@@ -78,6 +91,7 @@ func NewBatch(exprs []*Expr, column func(ref *Expr) (*Expr, Eval)) *Batch {
 			text = fmt.Appendf(text, " %p", s.args[len(s.args)-1])
 		}
 		if byText[string(text)] == nil {
+			s.limitRepeatedWork()
 			byText[string(text)], steps = s, append(steps, s)
 		}
 		byExpr[e] = byText[string(text)]
@@ -96,15 +110,33 @@ func NewBatch(exprs []*Expr, column func(ref *Expr) (*Expr, Eval)) *Batch {
 	}
 	b, shared := new(Batch), 0
 	for _, s := range steps {
-		if s.build(); s.uses > 1 && !s.cheap && shared < len(frame{}.values) {
+		if s.build(); s.uses > 1 && !s.cheap {
 			s.share(shared)
-			shared, b.frames = shared+1, &sync.Pool{New: func() any { return new(frame) }}
+			shared++
 		}
+	}
+	if shared > 0 {
+		b.frames = &sync.Pool{New: func() any { return &frame{results: make([]sharedResult, shared)} }}
 	}
 	for _, e := range exprs {
 		b.Evals = append(b.Evals, stepOf(e).evalOn(shared > 0))
 	}
 	return b
+}
+
+// compileShared is like [Expr.Compile], but computes a repeated operand only once.
+func (e *Expr) compileShared(column func(ref *Expr) Eval) Eval {
+	b := NewBatch([]*Expr{e}, func(ref *Expr) (*Expr, Eval) { return nil, column(ref) })
+	eval := b.Evals[0]
+	if b.frames == nil {
+		return eval
+	}
+	return func(element unsafe.Pointer) value.Value {
+		p := b.Enter(element)
+		v := eval(p)
+		b.Leave(p)
+		return v
+	}
 }
 
 // isCheap reports whether e is a constant, a plain column or an operator on machine words.
@@ -118,6 +150,20 @@ func (e *Expr) isCheap() bool {
 		}
 	}
 	return e.Type.Kind.IsWord() && (e.Op[0] < 'a' && e.Op[0] != '_' || e.Op == "and" || e.Op == "or" || e.Op == "not" || e.Op == "case")
+}
+
+// limitRepeatedWork sets s.work, and clears s.cheap if that work is too much.
+func (s *step) limitRepeatedWork() {
+	if s.Op == "" {
+		return
+	}
+	s.work = 1
+	for _, a := range s.args {
+		if a.cheap {
+			s.work += a.work
+		}
+	}
+	s.cheap = s.cheap && s.work <= maxRepeatedWork
 }
 
 func (s *step) build() {
@@ -148,13 +194,14 @@ func (s *step) evalOn(aFrame bool) Eval {
 
 // share stores the result of s in the given slot of the frame.
 func (s *step) share(slot int) {
-	eval, bit := s.evalOn(true), uint64(1)<<slot
+	eval := s.evalOn(true)
 	s.inFrame, s.eval = true, func(p unsafe.Pointer) value.Value {
 		f := (*frame)(p)
-		if f.known&bit == 0 {
-			f.values[slot] = eval(p)
-			f.known |= bit
+		result := &f.results[slot]
+		if result.generation != f.generation {
+			result.value = eval(p)
+			result.generation = f.generation
 		}
-		return f.values[slot]
+		return result.value
 	}
 }

@@ -135,7 +135,7 @@ func (r *reader) openEnvelopedBatch(envelope *kgo.Record) error {
 // readOpenBatch emits records from the record batch that is being decoded.
 func (r *reader) readOpenBatch(to *recordOutput) error {
 	b := &r.openBatch
-	for to.n < to.limit && b.remainingRecords > 0 && !r.hasEnded() {
+	for to.hasRoom() && b.remainingRecords > 0 && !r.hasEnded() {
 		rec := to.nextRecordBuffer()
 		at, ok := b.next(rec)
 		switch {

@@ -14,7 +14,8 @@ import (
 // with the same header and a single record that refers to the original batch (batchstore.go).
 //
 // The client needs only the header to drop aborted batches, follow leaders, detect lost records and advance its
-// offset. The reader decodes the original batch (batch.go).
+// offset. The reader decodes the original batch (batch.go). Envelopes also bound memory, because a batch stays compressed
+// until it is read.
 //
 // Invariant: a batch that is not clearly valid is left unchanged, so that the client reports the error.
 
@@ -40,8 +41,8 @@ const (
 	unknownAttributeBits = 0xff80
 )
 
-// Replacing a batch with a placeholder (an envelope) costs an extra record and a copy, so it is done only for batches
-// of several small records.
+// Replacing a batch with a placeholder (an envelope) costs an extra record and a copy, so an uncompressed batch is replaced
+// only if it has several small records.
 const (
 	minEnvelopedRecords     = 4
 	maxEnvelopedRecordBytes = 1 << 10 // bytes per record, as fetched
@@ -104,7 +105,11 @@ func shouldWrapInEnvelope(batch []byte) bool {
 		return false
 	}
 	first, offsets, count := int64At(batch, 0), int64(int32At(batch, lastOffsetDeltaPos))+1, int64(int32At(batch, recordCountPos))
-	return count >= minEnvelopedRecords && count <= offsets && int64(len(batch)) <= count*maxEnvelopedRecordBytes &&
+	hasSmallRecords := count >= minEnvelopedRecords && int64(len(batch)) <= count*maxEnvelopedRecordBytes
+
+	// The client would decompress all batches of a response at once, to a size that no option limits.
+	isCompressed := codecOf(batch) != kgo.CodecNone
+	return (hasSmallRecords || isCompressed) && count > 0 && count <= offsets &&
 		first >= 0 && first+offsets > first &&
 		attributesOf(batch)&(controlBit|unknownAttributeBits) == 0 && codecOf(batch) <= kgo.CodecZstd &&
 		crc32.Checksum(batch[attributesPos:], castagnoli) == uint32(int32At(batch, checksumPos))

@@ -272,7 +272,7 @@ func (r *reader) read(ctx context.Context, to *recordOutput) (source.Status, err
 
 // readFetched emits records that have already been fetched.
 func (r *reader) readFetched(ctx context.Context, to *recordOutput) (err error) {
-	for to.n < to.limit && !r.hasEnded() && err == nil {
+	for to.hasRoom() && !r.hasEnded() && err == nil {
 		switch {
 		case r.openBatch.remainingRecords > 0:
 			err = r.readOpenBatch(to)

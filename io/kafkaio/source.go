@@ -53,8 +53,8 @@ type ReadOptions struct {
 	Group string
 	// OnGap selects what happens when unread records have been deleted.
 	OnGap Gap
-	// MaxBufferedBytes limits the size of prefetched keys, values and headers; one fetch may exceed it. Batches that
-	// are still compressed count with their compressed size. 0 means 64 MiB.
+	// MaxBufferedBytes limits the size of prefetched keys, values and headers; one fetch may exceed it. A compressed batch
+	// is decompressed only when it is read, and counts with its compressed size. 0 means 64 MiB.
 	//
 	// The source also holds one decompressed batch per active partition. A retained record keeps its whole batch in
 	// memory, or about 8 MiB if the batch was uncompressed. Record headers and small producer batches slow down reading.

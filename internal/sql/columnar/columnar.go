@@ -59,10 +59,14 @@ func (p *perTask[T]) add(v *T) *T {
 	return v
 }
 
+// maxBufferedBytes ends a batch of long rows before it has [vector.BatchLen] of them.
+const maxBufferedBytes = 1 << 20
+
 // A rowBuffer collects rows, and passes them on as vectors.
 type rowBuffer struct {
 	decoder vector.Decoder
 	rows    []value.Row
+	bytes   int
 	batch   vector.Batch
 }
 
@@ -72,7 +76,8 @@ func newRowBuffer(types []value.Type) *rowBuffer {
 
 func (b *rowBuffer) add(row value.Row, next Sink) {
 	b.rows = append(b.rows, row)
-	if len(b.rows) == vector.BatchLen {
+	b.bytes += len(row)
+	if len(b.rows) == vector.BatchLen || b.bytes >= maxBufferedBytes {
 		b.flush(next)
 	}
 }
@@ -84,6 +89,7 @@ func (b *rowBuffer) flush(next Sink) {
 	b.batch.Len = len(b.rows)
 	b.batch.Columns = b.decoder.AppendColumns(b.batch.Columns[:0], b.rows)
 	b.rows = b.rows[:0]
+	b.bytes = 0
 	next(&b.batch)
 }
 
@@ -91,11 +97,13 @@ func (b *rowBuffer) flush(next Sink) {
 type pairBuffer struct {
 	next  Sink
 	batch vector.Batch
+	bytes int
 }
 
 func (b *pairBuffer) add(key, row value.Row) {
 	b.batch.Pairs = append(b.batch.Pairs, vector.Pair{Key: key, Value: row})
-	if len(b.batch.Pairs) == vector.BatchLen {
+	b.bytes += len(key) + len(row)
+	if len(b.batch.Pairs) == vector.BatchLen || b.bytes >= maxBufferedBytes {
 		b.flush()
 	}
 }
@@ -106,6 +114,7 @@ func (b *pairBuffer) flush() {
 		b.next(&b.batch)
 	}
 	b.batch.Pairs = b.batch.Pairs[:0]
+	b.bytes = 0
 }
 
 // A Collector converts rows that arrive one at a time to batches.

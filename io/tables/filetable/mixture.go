@@ -94,6 +94,9 @@ func isFormattedNumber(text string) bool {
 	return strings.ContainsAny(text, ",$€£%\u00a0\u202f") && formattedNumber.MatchString(text)
 }
 
+// maxDisplayedBytes exceeds the length of any displayed number or date. Trying each notation on a long text is slow.
+const maxDisplayedBytes = 200
+
 // add counts a value, given the result of [kindOfText].
 func (m *mixture) add(text string, k value.Kind) {
 	switch {
@@ -109,7 +112,7 @@ func (m *mixture) add(text string, k value.Kind) {
 	case isCode(text) && strings.Trim(text[1:], "0123456789") == "":
 		m.codes.add(text, k)
 		m.classes[numberClass].add(text, value.Numeric)
-	case !mayHoldValue(text):
+	case len(text) > maxDisplayedBytes || !mayHoldValue(text):
 		m.classes[wordClass].add(text, k)
 	case dayFirst.kindOf(text).IsTime() || monthFirst.kindOf(text).IsTime():
 		m.displayed++

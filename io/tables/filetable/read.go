@@ -173,6 +173,9 @@ func checkFiles[D any](all *filesource.Files, open func(context.Context, *fileso
 // Rows are carved from chunks, which is safe because they are copied before they are stored.
 const chunkBytes, chunkSlack = 32 << 10, 2 << 10
 
+// maxExpectedRowBytes limits the memory that is wasted if a short row follows a long one.
+const maxExpectedRowBytes = 1 << 20
+
 // A rowBuilder builds the rows of one split.
 type rowBuilder struct {
 	*reading
@@ -263,8 +266,12 @@ func (b *rowBuilder) checkExtraColumns(names []string, columns []int) error {
 
 func (b *rowBuilder) begin() {
 	size := value.SlotBytes(b.firstOrigin() + len(b.origins))
-	if cap(b.chunk)-len(b.chunk) < size+chunkSlack {
-		b.chunk = make([]byte, 0, max(chunkBytes, 2*size))
+
+	// The next row is probably as long as the last one. A row that does not fit enlarges its chunk, whose spare capacity
+	// must not take further rows: the chunk would grow without end, and keep all earlier rows.
+	expected := max(size, min(len(b.chunk)-b.start, maxExpectedRowBytes)) + chunkSlack
+	if min(cap(b.chunk), chunkBytes)-len(b.chunk) < expected {
+		b.chunk = make([]byte, 0, max(chunkBytes, expected))
 	}
 
 	// The rest of a chunk is zero, which is a row of NULLs.

@@ -137,9 +137,7 @@ func (p *parser) inputError(err error) error {
 	}
 	p.record = p.in.Raw()
 	err = p.rowError(0, "", fmt.Errorf("the line is longer than the limit of %d bytes; raise %s if this is expected", long.Limit, p.language.Pick("MaxRecordBytes", "max_record_bytes")))
-	if e := p.in.Discard(); e != nil {
-		return e
-	}
+	p.in.RefuseLine()
 	return err
 }
 

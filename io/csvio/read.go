@@ -78,7 +78,8 @@ func newSource[E any](p *readPlan, at func(E) model.Timestamp, outOfOrderness ti
 				*e = zero
 				err := dec.next()
 				if bad, ok := err.(*RowError); ok && fromBadRow != nil {
-					*e, err = fromBadRow(bad), nil
+					*e = fromBadRow(bad)
+					err = in.SkipRefusedLine()
 				} else if err == nil && year != nil {
 					err = year()
 				}

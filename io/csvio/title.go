@@ -39,7 +39,7 @@ func (d dialect) headerBelowTitle(ctx context.Context, f filesource.File) (_ hea
 	var above []header
 	for len(above) <= maxTitleRecords {
 		h, err := p.readNames()
-		if err != nil && !isMalformed(err) {
+		if err != nil && !isMalformed(err) || p.in.InRefusedLine() {
 			break
 		}
 		if err != nil || !d.isHeader(h.names, f.Path) {

@@ -101,12 +101,7 @@ func (d *decoder) inputError(err error) error {
 		return err
 	}
 	bad := d.rowError(d.in.Raw(), fieldErrorf("", "line is longer than %d bytes; raise %s if this is expected", d.maxRecordBytes, d.language.Pick("MaxRecordBytes", "max_record_bytes")))
-	if err := d.in.Discard(); err != nil {
-		return err
-	}
-	if d.in.MayGrow() && d.in.LineEnding() == "" {
-		return filesource.ErrIncompleteRecord
-	}
+	d.in.RefuseLine()
 	return bad
 }
 

@@ -98,6 +98,9 @@ func newSource[E any](p *readPlan, at func(E) model.Timestamp, rowOf func(*E) an
 				err := d.next()
 				if bad, ok := err.(*RowError); ok {
 					err = onBad(e, bad)
+					if err == nil {
+						err = in.SkipRefusedLine()
+					}
 				}
 				if err != nil {
 					return err

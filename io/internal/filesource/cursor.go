@@ -28,6 +28,8 @@ type Cursor struct {
 	// lineCount counts the line endings consumed.
 	lineCount int64
 	eof       bool
+	// inRefusedLine is set while the rest of an overlong line has yet to be skipped; see RefuseLine.
+	inRefusedLine bool
 
 	format lineFormat
 	// customFormat is set if the lineFormat is not the zero value. The next four fields are used only in that case.
@@ -71,9 +73,14 @@ func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
 }
 
 // NextLine advances to the next line and returns it without its line ending. The result is valid until the next call. It
-// returns io.EOF at the end of the split. After a *TooLongError, Raw returns a prefix of the line, and Discard skips the
-// rest.
+// returns io.EOF at the end of the split. After a *TooLongError, Raw returns a prefix of the line, and Discard or
+// RefuseLine skips the rest.
 func (c *Cursor) NextLine() ([]byte, error) {
+	if c.inRefusedLine {
+		if err := c.Discard(); err != nil {
+			return nil, err
+		}
+	}
 	c.start = c.pos
 	if c.bufOffset+int64(c.start) >= c.splitEnd {
 		return nil, io.EOF
@@ -230,8 +237,19 @@ func (c *Cursor) compactBuffer(minSize int) {
 	c.buf = to
 }
 
+// RefuseLine is like Discard after a *TooLongError, but leaves the reading to the next NextLine. The error is then reported
+// at once, even if the line never ends. A decoder that emits the error as an element first calls [Input.SkipRefusedLine].
+func (c *Cursor) RefuseLine() { c.inRefusedLine = true }
+
+// InRefusedLine reports whether the rest of a refused line is still unread.
+func (c *Cursor) InRefusedLine() bool { return c.inRefusedLine }
+
 // Discard skips past the next line ending without buffering the skipped bytes.
-func (c *Cursor) Discard() error {
+func (c *Cursor) Discard() error { return c.discardUpTo(math.MaxInt64) }
+
+// discardUpTo is like Discard, but may stop within the line once it has reached the given offset.
+func (c *Cursor) discardUpTo(offset int64) error {
+	c.inRefusedLine = false
 	if c.bufAliased {
 		c.compactBuffer(0)
 	}
@@ -245,7 +263,7 @@ func (c *Cursor) Discard() error {
 		c.bufOffset += int64(c.pos + at)
 		c.end = copy(c.buf, c.buf[c.pos+at:c.end]) // keep a possibly partial line ending
 		c.start, c.pos, c.firstLineEnd = 0, 0, 0
-		if c.eof {
+		if c.eof || c.bufOffset >= offset {
 			return nil
 		}
 		if err := c.fill(); err != nil {

@@ -77,7 +77,7 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 	switch {
 	case err != nil:
 	case seekLineStart:
-		err = in.Discard()
+		err = in.discardUpTo(stop) // a split within a long line is empty
 		in.lineCount, in.position.Line = 0, unknownLine
 	case in.AtFileStart:
 		err = in.skipBytes(bomLength)
@@ -168,6 +168,7 @@ func (in *Input) progress() (done, total int64) {
 func (in *Input) seek(offset int64) {
 	in.bufOffset, in.start, in.pos, in.firstLineEnd, in.end, in.eof = offset, 0, 0, 0, 0, false
 	in.validatedUpTo, in.mayHaveInvalidUTF8 = offset, false
+	in.inRefusedLine = false
 	in.stream.raw.offset, in.stream.peeked, in.stream.peekErr = offset, nil, nil
 }
 

@@ -107,7 +107,7 @@ type chunkDecoder struct {
 	decode  func()
 	running sync.WaitGroup
 	// boundaries holds the offset of the chunk's first line, followed by the offset after each decoded record. It is
-	// empty if the start of the first line could not be found.
+	// empty if no line start was found in the range.
 	boundaries  []lineOffset
 	startOffset int64
 }
@@ -163,7 +163,8 @@ func (s *speculativeDecoder) startNextRange(c *chunkDecoder) {
 func (c *chunkDecoder) run() {
 	defer func() { _ = recover() }() // a panic caused by a real record recurs in the reader's task, which reports it
 	in := c.in
-	if in.seek(c.startOffset - 1); in.Discard() != nil {
+	in.seek(c.startOffset - 1)
+	if in.discardUpTo(in.splitEnd) != nil || in.Offset() >= in.splitEnd {
 		return
 	}
 	in.lineCount, in.position.Line, in.position.Offset = 0, unknownLine, in.Offset()
@@ -200,6 +201,8 @@ func (s *speculativeDecoder) takeDecodedRecords(maxRecords int) (first, count in
 			return first, count, 0
 		case !found && first <= last:
 			return 0, 0, c.boundaries[first].offset
+		case last < 0 && in.Offset() < c.startOffset:
+			return 0, 0, c.startOffset // further chunks would search an overlong line to its end
 		}
 		s.startNextRange(c)
 		s.head = (s.head + 1) % len(s.chunks)

@@ -27,7 +27,9 @@ func Sample(ctx context.Context, s *Files, lines int) ([]File, error) {
 		sample = &stdinSample{of: os.Stdin}
 		sampledStdin.Store(sample)
 	}
-	file, err := s.stdinFile(sample.first(lines))
+
+	// A lower limit would shorten the sample of a table that skips its long lines.
+	file, err := s.stdinFile(sample.first(lines, max(s.maxLineBytes(), DefaultMaxLineBytes)))
 	return []File{file}, err
 }
 
@@ -43,7 +45,9 @@ type stdinSample struct {
 	of    *os.File
 	data  []byte
 	lines int
-	err   error
+	// lastLineStart is the index in data after the last "\n".
+	lastLineStart int
+	err           error
 	// pending delivers the result of a read that is in progress, which cannot be canceled.
 	pending chan stdinChunk
 }
@@ -61,10 +65,14 @@ func withSample(stdin *os.File) io.Reader {
 	return stdin
 }
 
-// first returns complete lines from the start of the input.
-func (s *stdinSample) first(lines int) []byte {
+// first returns complete lines from the start of the input. Unless it waits for the end, it stops in a line that exceeds the
+// limit, and includes that part so that the decoder reports it.
+func (s *stdinSample) first(lines, maxLineBytes int) []byte {
 	var timeout <-chan time.Time
 	for s.err == nil && (lines == 0 || s.lines <= lines) {
+		if lines != 0 && len(s.data)-s.lastLineStart-maxLineEndBytes > maxLineBytes {
+			return s.data
+		}
 		if hasRow := s.lines > 1 || s.lines == 1 && s.data[0] == '{'; hasRow && lines > 0 && timeout == nil { // a first line may be a header
 			timeout = time.After(sampleWait)
 		}
@@ -86,10 +94,13 @@ func (s *stdinSample) first(lines int) []byte {
 	if s.err != nil {
 		return s.data
 	}
-	return s.data[:bytes.LastIndexByte(s.data, '\n')+1]
+	return s.data[:s.lastLineStart]
 }
 
 func (s *stdinSample) add(chunk stdinChunk) {
+	if i := bytes.LastIndexByte(chunk.data, '\n'); i >= 0 {
+		s.lastLineStart = len(s.data) + i + 1
+	}
 	s.data, s.err, s.pending = append(s.data, chunk.data...), chunk.err, nil
 	s.lines += bytes.Count(chunk.data, []byte{'\n'})
 }

@@ -25,6 +25,20 @@ func (in *Input) ExtendRecord() error {
 	return err
 }
 
+// SkipRefusedLine moves to the end of a line that [Cursor.RefuseLine] has left unread, if there is one, so that the position
+// is between two records. In a file that may grow, it returns [ErrIncompleteRecord] if the line has no ending yet.
+func (in *Input) SkipRefusedLine() error {
+	if !in.inRefusedLine {
+		return nil
+	}
+	linesBefore := in.lineCount
+	err := in.Discard()
+	if err == nil && in.lineCount == linesBefore && in.MayGrow() {
+		return ErrIncompleteRecord
+	}
+	return err
+}
+
 // isComplete reports whether the end of file e is known to end its last record.
 func (f *fileFollower) isComplete(e *trackedFile) bool {
 	if !f.hasStoppedChanging(&e.quiet, e.Modified) {

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/records"
 	"github.com/millrace/millrace/io/internal/wording"
+	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
 )
 
@@ -117,8 +118,16 @@ func (c *csvFormat) scan(ctx context.Context, f filesource.File, rows int, each 
 		if err != nil {
 			return err
 		}
+		isFirst := true
 		for header = r.Header(); rows > 0; rows-- {
 			cells, err := r.Next()
+			if in.InRefusedLine() && !service.Skips(c.table) { // the job fails here, so the rest of the line is not needed
+				if isFirst {
+					return err
+				}
+				break
+			}
+			isFirst = false
 			if _, bad := err.(*csvio.RowError); bad {
 				malformed++
 			} else if err != nil {

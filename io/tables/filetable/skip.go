@@ -75,6 +75,9 @@ func (b *rowBuilder) skipping(decode filesource.Decoder[value.Row]) filesource.D
 			number := b.rowNumber + 1
 			err := decode(1, emit)
 			if b.skip(err, number) {
+				if err := b.cursor.SkipRefusedLine(); err != nil {
+					return err
+				}
 				emit(&b.row, model.NoTimestamp)
 			} else if err != nil {
 				return err

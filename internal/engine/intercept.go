@@ -16,6 +16,18 @@ type Interceptor interface {
 	WatchOutput(op *Op, port int) func(m *model.Meta, v any)
 }
 
+// A SideInputWatcher is an [Interceptor] that also sees the values of side inputs. The engine never modifies those that it
+// passes here.
+type SideInputWatcher interface {
+	WatchSideInput(op *Op, value any)
+}
+
+// SideInputWatcher returns the job's interceptor if it is such a watcher, and otherwise nil.
+func (o *Op) SideInputWatcher() SideInputWatcher {
+	w, _ := o.task.interceptor().(SideInputWatcher)
+	return w
+}
+
 type interceptorKey struct{}
 
 // WithInterceptor returns the context for a job that uses i.

@@ -205,7 +205,7 @@ func (u *planner) attributeSaved(c *Change, name string) {
 		owner, _, _ := strings.Cut(name, "/")
 		c.Subject = verbatim(owner)
 	}
-	c.Derived = c.Derived || u.isReadAgain(saved)
+	c.Derived = c.Derived || u.isReadAgain(saved) || isReloadingLookup(saved)
 	c.Remedy = u.evidence.Matching.Unmatched[i]
 }
 

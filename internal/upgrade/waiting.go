@@ -21,7 +21,7 @@ func (u *planner) refuseLostWaitingElements() {
 	for i, saved := range u.old.Transforms {
 		buffer := saved.Name + bufferSuffix
 		c := u.changeThatDropsBuffer(saved)
-		if c == nil || c.Derived || slices.Contains(u.can.AllowPartial, buffer) || u.isRemovedWithResults(i) {
+		if c == nil || c.Derived && !isReloadingLookup(saved) || slices.Contains(u.can.AllowPartial, buffer) || u.isRemovedWithResults(i) {
 			continue
 		}
 
@@ -44,6 +44,12 @@ func (u *planner) refuseLostWaitingElements() {
 // isKeyLookup reports whether t queries a table for the rows of a SQL join; see naming.Scope.KeyLookup.
 func isKeyLookup(t Transform) bool {
 	return t.SQL != nil && strings.HasPrefix(t.SQL.Role, "lookup in ")
+}
+
+// isReloadingLookup reports whether t joins a stream with a table that each start loads again; see naming.Scope.Join. Only its
+// waiting elements could be lost.
+func isReloadingLookup(t Transform) bool {
+	return t.SQL != nil && strings.HasPrefix(t.SQL.Role, "reloading lookup")
 }
 
 // changeThatDropsBuffer returns the change that drops the waiting elements of a saved transform, or nil.

@@ -79,6 +79,10 @@ func TestCheckContracts(t *testing.T) {
 				return nil
 			}, culprit)
 		}},
+		{"sorting a side input", "modified its side input", func(c baskets) baskets {
+			sizes := transforms.AsIterable(transforms.Create(c.Pipeline(), 2, 3, 1))
+			return transforms.MapWith(c, sizes, func(b basket, sizes []int) basket { slices.Sort(sizes); return b }, culprit)
+		}},
 		{"a lossy encoding", "changes when it is encoded", func(c baskets) baskets {
 			transforms.Reshuffle(transforms.Map(c, func(basket) lossyPrice { return lossyPrice{"1", "EUR"} }), culprit)
 			return c

@@ -22,13 +22,27 @@ func (j *Job) WantWarning(code string, steps func()) {
 // and window that drops it. Any other drop fails the test, unless its transform has a [model.LateData] or [model.ExpectDrops].
 func (j *Job) WantDropped(n int, steps func()) {
 	j.t.Helper()
-	dropped := j.expect(func(n scriptedjob.Notice) bool { return n.Transform != "" }, steps)
+	var dropped int64
+	j.expect(isUnsorted, func() { // an element that OrderByTime drops is also late there
+		dropped = j.expect(func(n scriptedjob.Notice) bool { return n.Transform != "" }, steps)
+	})
 	if dropped != int64(n) {
 		j.report("the job has dropped %s as too late, but was expected to drop %d\n%s", plural.Format(dropped, "element"), n, j.running.Status())
 	}
 }
 
-// An expectation counts the notices of a call of WantWarning or WantDropped.
+// WantLate asserts that an element reaches [transforms.OrderByTime] behind the watermark during the given steps, so that it is
+// passed on unsorted. Any other such element fails the test, unless the transform has a [model.LateData] or [model.ExpectDrops].
+func (j *Job) WantLate(steps func()) {
+	j.t.Helper()
+	if j.expect(isUnsorted, steps) == 0 {
+		j.report("no element was too late for OrderByTime, but one was expected to be\n%s", j.running.Status())
+	}
+}
+
+func isUnsorted(n scriptedjob.Notice) bool { return n.Sorter != "" }
+
+// An expectation counts the notices of a call of WantWarning, WantDropped or WantLate.
 type expectation struct {
 	matches func(scriptedjob.Notice) bool
 	count   int64
@@ -63,6 +77,10 @@ func (j *Job) checkNotices() {
 
 		if n.Code != "" {
 			j.report("%v\nif the test intends that, enclose the step in job.WantWarning(%q, func() { ... })", n, n.Code)
+			continue
+		}
+		if isUnsorted(n) {
+			j.report("%v; let the watermark wait longer\nif the test intends that, enclose the step in job.WantLate(func() { ... })\n%s", n, j.running.Status())
 			continue
 		}
 		j.report("%v; let the watermark wait longer, or allow more lateness\n"+

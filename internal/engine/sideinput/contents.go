@@ -144,6 +144,7 @@ func NewSideList[E any](equal EqualFunc) *SideList[E] {
 // Values returns the elements. Callers may append to the slice without changing the SideList.
 func (l *SideList[E]) Values() []E { return l.list.read(&l.sideMatcher) }
 
+func (*SideList[E]) isList()              {}
 func (l *SideList[E]) add(v any, _ int64) { l.list.add(v.(*E)) }
 func (l *SideList[E]) remove(v any) bool  { return l.list.remove(&l.sideMatcher, v.(*E)) }
 

@@ -149,7 +149,8 @@ type Replica struct {
 	windowing       *model.Windowing
 	windows         engine.WindowExploder // assigns windows to the side input's elements
 	windowMappingFn func(main model.Window) model.Window
-	lateness        time.Duration // allowed lateness of the main input
+	lateness        time.Duration           // allowed lateness of the main input
+	watcher         engine.SideInputWatcher // nil except in a test
 	// panesReplace is set if an element replaces those of earlier panes.
 	panesReplace bool
 	// completeAtEnd is set if a window is complete when the watermark reaches its end.
@@ -201,6 +202,7 @@ func (in *SideInput) newReplica(op *engine.Op, port int) *Replica {
 	// A bounded input has been read completely at the end of its initial load, even if a time filter keeps it open.
 	isKeptOpen := !side.Unbounded && op.Config().Stage.IsKeptOpen(side)
 	t := &Replica{
+		watcher:          op.SideInputWatcher(),
 		op:               op,
 		sideInput:        in,
 		windowing:        w,
@@ -482,4 +484,12 @@ func firesAtEnd(trigger model.Trigger) bool {
 	trigger.OnElement(c)
 	c.Set(w, w.End, 0, cells, &wake)
 	return trigger.ShouldFire(c)
+}
+
+// watchValue omits a list whose memory a retraction or a later pane may reuse.
+func (t *Replica) watchValue(value any) {
+	_, isList := t.emptyContents.(interface{ isList() })
+	if !isList || !t.panesReplace && !t.windowing.Retractions {
+		t.watcher.WatchSideInput(t.op, value)
+	}
 }

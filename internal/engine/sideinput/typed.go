@@ -49,6 +49,9 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 	in.saved = savedSideTypeOf[E]()
 	return SideView[S]{[]*SideInput{in}, func(tables []*Replica, windows []model.Window) (S, error) {
 		s, err := toView(tables[0].contents(windows[0]).(C))
+		if t := tables[0]; t.watcher != nil && err == nil {
+			t.watchValue(s)
+		}
 		return s, in.annotateError(windows[0], err)
 	}}
 }

@@ -28,6 +28,7 @@ type Checker struct {
 	// hasFoundMutation suppresses further mutations, because one changes the elements of all transforms that share the memory.
 	hasFoundMutation bool
 	watched          []watchedValue
+	sideReads        map[sideValue]int
 	combined         map[*model.Node][]windowedPair
 	calls            map[*model.Node][]*call
 	currentCalls     map[*engine.Op]*call
@@ -37,6 +38,7 @@ type Checker struct {
 func NewChecker() *Checker {
 	return &Checker{
 		violations:   map[*model.Node]string{},
+		sideReads:    map[sideValue]int{},
 		combined:     map[*model.Node][]windowedPair{},
 		calls:        map[*model.Node][]*call{},
 		currentCalls: map[*engine.Op]*call{},

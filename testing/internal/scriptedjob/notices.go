@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Notice is a fault that does not stop the job: data warnings of one code, or elements that one transform has dropped.
+// A Notice is a fault that does not stop the job: data warnings of one code, or elements that one transform has dropped
+// or could not sort.
 type Notice struct {
 	Subject
 	Count int64
@@ -26,9 +27,12 @@ type Notice struct {
 }
 
 // A Subject identifies the notices that are counted together. Exactly one field is set.
-type Subject struct{ Code, Transform string }
+type Subject struct{ Code, Transform, Sorter string }
 
 func (n Notice) String() string {
+	if n.Sorter != "" {
+		return fmt.Sprintf("%v: %s has received %s behind the watermark, and cannot sort such elements", n.site, n.Sorter, plural.Format(n.Count, "element"))
+	}
 	if n.Code == "" {
 		return fmt.Sprintf("%v: %s has dropped %s as too late", n.site, n.Transform, plural.Format(n.Count, "element"))
 	}
@@ -71,6 +75,11 @@ func (p *process) notices() (all []Notice) {
 	for _, w := range datawarning.Of(p.pipeline).List() {
 		all = append(all, Notice{Subject: Subject{Code: w.Code}, Count: w.Count, warning: w})
 	}
+	for _, n := range p.pipeline.Nodes() {
+		if count := p.lateness.lateElements[n]; count > 0 {
+			all = append(all, Notice{Subject: Subject{Sorter: n.Name}, Count: count, IsAccepted: expectsDrops(n), site: n.Site})
+		}
+	}
 	return append(all, p.drops()...)
 }
 
@@ -84,10 +93,13 @@ func (p *process) drops() (all []Notice) {
 		if dropped[n] == 0 {
 			continue
 		}
-		hasLateData := slices.ContainsFunc(n.Outputs, func(c *model.Collection) bool { return c.Late })
-		all = append(all, Notice{Subject: Subject{Transform: n.Name}, Count: dropped[n], IsAccepted: n.ExpectsDrops || hasLateData, site: n.Site})
+		all = append(all, Notice{Subject: Subject{Transform: n.Name}, Count: dropped[n], IsAccepted: expectsDrops(n), site: n.Site})
 	}
 	return all
+}
+
+func expectsDrops(n *model.Node) bool {
+	return n.ExpectsDrops || slices.ContainsFunc(n.Outputs, func(c *model.Collection) bool { return c.Late })
 }
 
 // A timeWatcher is the [engine.Interceptor] that tells event times in a wrong unit from those of a test that counts from 1970.

@@ -32,6 +32,7 @@ type process struct {
 
 	restoredNotices noticeCounts
 	timeWatcher
+	lateness latenessWatcher
 
 	timers env.Timers
 	// until is the time to which the current step advances. requested is the action that it still needs, or env.Wait.
@@ -181,6 +182,7 @@ func (p *process) AfterFunc(d time.Duration, f func()) env.Timer {
 
 // WrapInput implements [engine.Interceptor].
 func (p *process) WrapInput(op *engine.Op, port int, emit any) any {
+	emit = p.lateness.WrapInput(op, port, emit)
 	for _, i := range p.job.config.Interceptors {
 		emit = i.WrapInput(op, port, emit)
 	}
@@ -202,6 +204,15 @@ func (p *process) WatchOutput(op *engine.Op, port int) func(*model.Meta, any) {
 		p.hasNewElements = true
 		for _, watch := range watchers {
 			watch(m, v)
+		}
+	}
+}
+
+// WatchSideInput implements [engine.SideInputWatcher].
+func (p *process) WatchSideInput(op *engine.Op, value any) {
+	for _, i := range p.job.config.Interceptors {
+		if watcher, ok := i.(engine.SideInputWatcher); ok {
+			watcher.WatchSideInput(op, value)
 		}
 	}
 }

@@ -257,3 +257,56 @@ func TestRowsBeforeTheUpgradeThatAddsTheirTable(t *testing.T) {
 		})
 	}, "rows after that Upgrade")
 }
+
+func TestAModifiedLookupMapFailsTheTest(t *testing.T) {
+	build := func(p *model.Pipeline) error {
+		db, err := sql.Open("pgx", "postgres://localhost:1")
+		fees := sqlio.Lookup(p, db, func(f Fee) string { return f.Shop }, sqlio.LookupOptions{Table: "fees"})
+		transforms.Print(transforms.MapWith(transforms.Create(p, "west"), fees, func(shop string, fees map[string]Fee) int64 {
+			fees[shop] = Fee{Shop: shop}
+			return fees[shop].Cents
+		}, model.Name("add fee")), model.Name("amounts"))
+		return err
+	}
+	wantFailure(t, func(t testing.TB) {
+		streamtest.RunJob(t, build, func(job *streamtest.Job) {
+			streamtest.ReplaceSink[int64](job, "amounts")
+			streamtest.ReplaceSource[Fee](job, "fees").Add(Fee{"north", 1})
+			job.Checkpoint()
+		})
+	}, "add fee: the function modified its side input")
+}
+
+func TestARowThatIsTooLateToBeSortedFailsTheTest(t *testing.T) {
+	test := func(t testing.TB, enclose func(*streamtest.Job, func())) {
+		streamtest.RunJob(t, feeJob{}.build, func(job *streamtest.Job) {
+			orders := streamtest.ReplaceRawSource(job, "orders", 1)
+			streamtest.ReplaceSource[Fee](job, "fees").Add(Fee{"north", 1})
+			orders.Send(0, order("north", 5, 11))
+			enclose(job, func() { orders.Send(0, order("south", 5, 9)) })
+		})
+	}
+	wantFailure(t, func(t testing.TB) { test(t, func(_ *streamtest.Job, step func()) { step() }) },
+		"OrderByTime has received 1 element behind the watermark", "job.WantLate")
+	test(t, (*streamtest.Job).WantLate)
+	wantFailure(t, func(t testing.TB) { test(t, func(job *streamtest.Job, _ func()) { job.WantLate(func() {}) }) }, "no element was too late")
+}
+
+func TestAnEditAddsALookupByAnotherColumn(t *testing.T) {
+	const tables = `CREATE TABLE sales (shop text, clerk text)` + topic + `CREATE TABLE shops (shop text PRIMARY KEY, region text)` + database +
+		`CREATE TABLE clerks (clerk text PRIMARY KEY, team text)` + database + `CREATE TABLE regions (region text)` + database
+	const join = ` FROM sales LEFT JOIN shops FOR SYSTEM_TIME AS OF now() s ON s.shop = sales.shop`
+	streamtest.RunJob(t, sqlJob(t, tables+`INSERT INTO regions SELECT region`+join), func(job *streamtest.Job) {
+		sales := streamtest.ReplaceSource[string](job, "sales")
+		regions := streamtest.ReplaceSink[string](job, "regions")
+		streamtest.ReplaceSource[string](job, "shops").Add(`{"shop": "a", "region": "north"}`)
+		sales.Add(`{"shop": "a", "clerk": "b"}`)
+
+		clerks := streamtest.ReplaceSource[string](job, "clerks")
+		job.Upgrade(sqlJob(t, tables+`INSERT INTO regions SELECT region || team`+join+` LEFT JOIN clerks FOR SYSTEM_TIME AS OF now() c ON c.clerk = sales.clerk`))
+		clerks.Add(`{"clerk": "b", "team": " 1"}`)
+		sales.Add(`{"shop": "a", "clerk": "b"}`)
+		job.Checkpoint()
+		regions.Want(t, `{"region":"north"}`, `{"region":"north 1"}`)
+	})
+}

@@ -31,8 +31,9 @@ func (j *Job) WantDropped(n int, steps func()) {
 	}
 }
 
-// WantLate asserts that an element reaches [transforms.OrderByTime] behind the watermark during the given steps, so that it is
-// passed on unsorted. Any other such element fails the test, unless the transform has a [model.LateData] or [model.ExpectDrops].
+// WantLate asserts that a source of a [transforms.OrderByTime] reads a record behind the watermark of its partition during the
+// given steps, which may be passed on unsorted. Any other such record fails the test, unless the transform has a [model.LateData] or
+// [model.ExpectDrops].
 func (j *Job) WantLate(steps func()) {
 	j.t.Helper()
 	if j.expect(isUnsorted, steps) == 0 {

@@ -70,7 +70,8 @@ type Job struct {
 	readings     map[*scripted.Record]Reading
 	raised       map[string]model.Timestamp // by the declared name
 	// mayLoad has the declared names of the lookups whose initial rows are complete.
-	mayLoad map[string]bool
+	mayLoad             map[string]bool
+	longestLookupPeriod time.Duration
 
 	// These are the counts at the latest checkpoint, and at the latest call of TakeNotices.
 	storedNotices, takenNotices noticeCounts

@@ -1,31 +1,40 @@
 package scriptedjob
 
 import (
-	"reflect"
-
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 )
 
-// A latenessWatcher is the [engine.Interceptor] that counts the elements which OrderByTime cannot sort, because they are behind
-// the watermark. The transform drops none of them, so production has no such count.
-type latenessWatcher struct{ lateElements map[*model.Node]int64 }
-
-func (w *latenessWatcher) WrapInput(op *engine.Op, _ int, emit any) any {
-	if op.Node.Kind != "OrderByTime" || plan.OperatorOf(op.Node) != nil { // SQL has dropped its late rows before
-		return emit
-	}
-	if w.lateElements == nil {
-		w.lateElements = map[*model.Node]int64{}
-	}
-	next := reflect.ValueOf(emit)
-	return reflect.MakeFunc(next.Type(), func(args []reflect.Value) []reflect.Value {
-		if args[0].Interface().(*model.Meta).Timestamp < op.Watermark() {
-			w.lateElements[op.Node]++
+// unsortedRecords returns a notice for each OrderByTime whose sources have read late records in this process. Another partition
+// may have held the watermark back, but need not do so in production.
+func (p *process) unsortedRecords() (all []Notice) {
+	for _, n := range p.pipeline.Nodes() {
+		if n.Kind != "OrderByTime" || plan.OperatorOf(n) != nil { // SQL has dropped its late rows before
+			continue
 		}
-		return next.Call(args)
-	}).Interface()
+		if count := p.lateRecordsIn(n.Inputs[0]); count > 0 {
+			all = append(all, Notice{Subject: Subject{Sorter: n.Name}, Count: count, IsAccepted: expectsDrops(n), site: n.Site})
+		}
+	}
+	return all
 }
 
-func (*latenessWatcher) WatchOutput(*engine.Op, int) func(*model.Meta, any) { return nil }
+// lateRecordsIn counts the late records that may reach c with their own timestamps.
+func (p *process) lateRecordsIn(c *model.Collection) (count int64) {
+	n := c.Producer
+	switch {
+	case n.Class == model.Source:
+		return p.lateRecords[n]
+	case n.Traits.Retimes:
+		return 0
+	case engine.IsSideInputLookupOnly(n):
+		return p.lateRecordsIn(n.Inputs[0])
+	case n.Class == model.Exchange && !engine.IsRedistributionOnly(n):
+		return 0
+	}
+	for _, in := range n.Inputs {
+		count += p.lateRecordsIn(in)
+	}
+	return count
+}

@@ -48,6 +48,9 @@ func (j *Job) ChangesQueriesOf(s Step, n *model.Node) bool {
 // PrecedesFirstLoad reports whether s, as the next step, sets the initial rows of a lookup's table.
 func (j *Job) PrecedesFirstLoad(s Step) bool { return j.ChangesLookup(s) && !j.mayLoad[s.Source] }
 
+// LongestLookupPeriod returns the time after which all lookups of whole tables have loaded a change.
+func (j *Job) LongestLookupPeriod() time.Duration { return j.longestLookupPeriod }
+
 // withFetches returns the context in which the lookups fetch the rows of the script.
 func (p *process) withFetches(ctx context.Context) context.Context {
 	for _, in := range p.inputs {
@@ -172,6 +175,7 @@ func (r *lookupReader) load(ctx context.Context, at model.Timestamp, limit int, 
 	status, err := r.Reader.Read(ctx, 0, emit)
 	r.period = status.ResumeAfter
 	r.nextLoad = at.Add(r.period)
+	r.job.longestLookupPeriod = max(r.job.longestLookupPeriod, r.period)
 	return err
 }
 

@@ -31,7 +31,7 @@ type Subject struct{ Code, Transform, Sorter string }
 
 func (n Notice) String() string {
 	if n.Sorter != "" {
-		return fmt.Sprintf("%v: %s has received %s behind the watermark, and cannot sort such elements", n.site, n.Sorter, plural.Format(n.Count, "element"))
+		return fmt.Sprintf("%v: %s cannot sort %s behind the watermark", n.site, n.Sorter, plural.Format(n.Count, "record"))
 	}
 	if n.Code == "" {
 		return fmt.Sprintf("%v: %s has dropped %s as too late", n.site, n.Transform, plural.Format(n.Count, "element"))
@@ -75,12 +75,7 @@ func (p *process) notices() (all []Notice) {
 	for _, w := range datawarning.Of(p.pipeline).List() {
 		all = append(all, Notice{Subject: Subject{Code: w.Code}, Count: w.Count, warning: w})
 	}
-	for _, n := range p.pipeline.Nodes() {
-		if count := p.lateness.lateElements[n]; count > 0 {
-			all = append(all, Notice{Subject: Subject{Sorter: n.Name}, Count: count, IsAccepted: expectsDrops(n), site: n.Site})
-		}
-	}
-	return append(all, p.drops()...)
+	return slices.Concat(all, p.unsortedRecords(), p.drops())
 }
 
 // drops returns a notice for each transform that has dropped elements in this process.

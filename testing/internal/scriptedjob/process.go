@@ -32,7 +32,8 @@ type process struct {
 
 	restoredNotices noticeCounts
 	timeWatcher
-	lateness latenessWatcher
+	// lateRecords counts the records behind the watermarks of their partitions, by source.
+	lateRecords map[*model.Node]int64
 
 	timers env.Timers
 	// until is the time to which the current step advances. requested is the action that it still needs, or env.Wait.
@@ -67,6 +68,7 @@ func (p *process) start(options direct.Checkpoints) error {
 
 	p.until = p.job.elapsed
 	p.job.lastCheckpoint = p.job.elapsed
+	p.lateRecords = map[*model.Node]int64{}
 	p.resume = make(chan struct{})
 	p.idle = make(chan struct{})
 	running := runner.Start(ctx, p.pipeline)
@@ -182,7 +184,6 @@ func (p *process) AfterFunc(d time.Duration, f func()) env.Timer {
 
 // WrapInput implements [engine.Interceptor].
 func (p *process) WrapInput(op *engine.Op, port int, emit any) any {
-	emit = p.lateness.WrapInput(op, port, emit)
 	for _, i := range p.job.config.Interceptors {
 		emit = i.WrapInput(op, port, emit)
 	}

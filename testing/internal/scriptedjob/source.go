@@ -173,6 +173,9 @@ func (r *reader) readRecord(ctx context.Context, emit func(*reflect.Value, model
 	})
 	if earliest < model.MaxTimestamp {
 		r.earliest = min(r.earliest, earliest)
+		if earliest < before {
+			r.source.process.lateRecords[in.node]++
+		}
 		r.job.readings[r.source.feed.LastRead] = Reading{
 			Timestamp:      earliest,
 			Watermark:      r.Watermark(),

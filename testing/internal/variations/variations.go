@@ -79,7 +79,7 @@ func Check(t testing.TB, s Script) error {
 // varyCircumstances returns the first difference that a changed circumstance makes.
 func (c *checker) varyCircumstances() error {
 	c.t.Helper()
-	report := firstError(c.laterDate, c.inOtherZones, c.removeLateRecords, c.varyPaceAndOrder, c.withConstantLookups)
+	report := firstError(c.laterDate, c.inOtherZones, c.removeLateRecords, c.varyPaceAndOrder, c.withConstantLookups, c.cachedLookups)
 	if report == nil {
 		return nil
 	}

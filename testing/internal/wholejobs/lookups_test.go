@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,8 +26,8 @@ type Fee struct {
 
 // A feeJob looks up the fee of each order, and has a timeout downstream. The zero value has no mistake.
 type feeJob struct {
-	unordered, countsOrders bool
-	maxRows                 int
+	unordered, countsOrders, cachesFees bool
+	maxRows                             int
 }
 
 func (f feeJob) build(p *model.Pipeline) error {
@@ -39,7 +40,12 @@ func (f feeJob) build(p *model.Pipeline) error {
 	db, err := sql.Open("pgx", "postgres://localhost:1")
 	fees := sqlio.Lookup(p, db, func(f Fee) string { return f.Shop }, sqlio.LookupOptions{Table: "fees", MaxRows: f.maxRows})
 	count := int64(0)
+	var cache sync.Map
 	amounts := transforms.MapWith(orders, fees, func(o Order, fees map[string]Fee) amount {
+		if f.cachesFees {
+			cents, _ := cache.LoadOrStore(o.Shop, fees[o.Shop].Cents)
+			return model.KVOf(o.Shop, cents.(int64))
+		}
 		if f.countsOrders {
 			count++
 		}
@@ -73,6 +79,7 @@ func TestALookupHidesNoMistake(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			test(feeJob{})(t)
 			wantFailure(t, test(feeJob{unordered: true}), "timeouts: the results differ", "from lookups_test.go:", "OrderByTime")
+			wantFailure(t, test(feeJob{cachesFees: true}), "add fee: the results differ with a restart", "keeps rows of a lookup in a variable")
 			wantFailure(t, test(feeJob{countsOrders: true}), "add fee: the results differ with a restart")
 		})
 	}
@@ -280,14 +287,14 @@ func TestAModifiedLookupMapFailsTheTest(t *testing.T) {
 func TestARowThatIsTooLateToBeSortedFailsTheTest(t *testing.T) {
 	test := func(t testing.TB, enclose func(*streamtest.Job, func())) {
 		streamtest.RunJob(t, feeJob{}.build, func(job *streamtest.Job) {
-			orders := streamtest.ReplaceRawSource(job, "orders", 1)
+			orders := streamtest.ReplaceRawSource(job, "orders", 2) // the second partition holds the watermark back
 			streamtest.ReplaceSource[Fee](job, "fees").Add(Fee{"north", 1})
 			orders.Send(0, order("north", 5, 11))
 			enclose(job, func() { orders.Send(0, order("south", 5, 9)) })
 		})
 	}
 	wantFailure(t, func(t testing.TB) { test(t, func(_ *streamtest.Job, step func()) { step() }) },
-		"OrderByTime has received 1 element behind the watermark", "job.WantLate")
+		"OrderByTime cannot sort 1 record behind the watermark", "job.WantLate")
 	test(t, (*streamtest.Job).WantLate)
 	wantFailure(t, func(t testing.TB) { test(t, func(job *streamtest.Job, _ func()) { job.WantLate(func() {}) }) }, "no element was too late")
 }

@@ -83,7 +83,7 @@ func NewWindowCall(ch *expr.Checker, pos syntax.Pos, name string, args []*expr.E
 		c.args, c.Type, c.frame = []*expr.Expr{ch.Typed(args[0])}, ch.Typed(args[0]).Type, frame
 	case (name == "percent_rank" || name == "cume_dist") && n == 0:
 		c.Type = value.Double.Type()
-	case !slices.Contains(WindowNames[:3], name) || n > 0:
+	case !c.isRank() || n > 0:
 		pos.Fail("%s does not take %d arguments", name, n)
 	}
 	return c

@@ -76,7 +76,7 @@ func (b *builder) overInTimeOrder(o *physical.Over, rows model.PCollection[Pair]
 	instants := inWindows(b, rows, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
 	peers := sortGroups(b, transforms.GroupByKey(instants, append(b.lateRows(o.Partition, e.Columns), peersName)...), e)
 	ordered := transforms.OrderByTime(unwindowed(b, peers), nil, orderName)
-	f := frames{evaluator: e, partition: state.NewValue[aggregate.Partition]("partition")}
+	f := newFrames(e)
 	if o.Retention == 0 {
 		return transforms.DoKeyed(ordered, f.Cells(), f.Process, framesName)
 	}
@@ -85,42 +85,4 @@ func (b *builder) overInTimeOrder(o *physical.Over, rows model.PCollection[Pair]
 	sameKind := func(d *model.Definition) { d.Kind = "DoKeyed" }
 	expiring := expiringFrames{frames: f, retention: model.Timestamp(o.Retention), idle: state.NewEventTimer("idle")}
 	return transforms.ParDoKeyed(ordered, expiring, framesName, sameKind)
-}
-
-// frames computes window functions from the rows of each timestamp, in order.
-type frames struct {
-	evaluator *aggregate.Evaluator
-	partition state.Value[aggregate.Partition]
-}
-
-func (f frames) Cells() []state.Cell { return []state.Cell{f.partition} }
-
-func (f frames) Process(_ context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
-	p := f.partition.Get(k)
-	f.evaluator.Append(&p, k.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
-	f.partition.Set(k, p)
-	return nil
-}
-
-// expiringFrames also releases idle partitions. It has a timer because a stored cell cannot gain a time to live.
-type expiringFrames struct {
-	frames
-	retention model.Timestamp
-	idle      state.EventTimer
-}
-
-func (f expiringFrames) Cells() []state.Cell { return append(f.frames.Cells(), f.idle) }
-
-func (f expiringFrames) Process(ctx context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
-	if k.Timestamp < model.GlobalWindow.MaxTimestamp()-f.retention {
-		f.idle.Set(k, k.Timestamp+f.retention)
-	} else {
-		f.idle.Clear(k)
-	}
-	return f.frames.Process(ctx, k, out)
-}
-
-func (f expiringFrames) OnTimer(_ context.Context, firing *transforms.Firing[value.Row], _ transforms.Output[Pair]) error {
-	f.partition.Clear(firing)
-	return nil
 }

@@ -3,10 +3,11 @@ import argparse
 import os
 import tempfile
 
-from . import cdc, files, generated, largestate, orders, views
+from . import cdc, files, generated, largestate, orders, streams, views
 from .programs import Version
 
 BENCHMARKS = {
+    "streams": streams.run,
     "cdc": cdc.run,
     "views": views.run,
     "checkpoints": generated.checkpoints,

@@ -1,11 +1,8 @@
 """The jobs of ../largestate, whose state exceeds its memory budget, compared with ../flink."""
-import hashlib
-import shutil
-import subprocess
 import tempfile
 
-from . import report
-from .programs import BENCHMARKS, CACHE, THREADS, measure
+from . import flink, report
+from .programs import measure
 
 PACKAGE = "testing/benchmarks/largestate"
 KEYS = {"dedup": 5_000_000, "join": 500_000}
@@ -17,7 +14,7 @@ CHECKPOINT_INTERVAL = "5s"
 def run(version, options):
     queries = report.selected(KEYS, options)
     program = version.build(PACKAGE)
-    flink = build_flink()
+    peer_program = flink.build("LargeState", heap="1g")
     memory = options.state_memory or STATE_MEMORY
 
     print(f"\nEach system has {memory} for state, and takes a checkpoint every {CHECKPOINT_INTERVAL}.")
@@ -32,7 +29,7 @@ def run(version, options):
                 "-checkpoint-every", CHECKPOINT_INTERVAL, "-log-level", "error",
             )
         with tempfile.TemporaryDirectory(dir=".") as state:
-            peer = summary(*flink, name, keys, memory, CHECKPOINT_INTERVAL, state)
+            peer = summary(*peer_program, name, keys, memory, CHECKPOINT_INTERVAL, state)
 
         report.require_equal(name, all(own[field] == peer[field] for field in ("input", "rows", "checksum")))
         report.require_equal(name, own["rows"] == keys)
@@ -48,23 +45,3 @@ def summary(*command):
     printed = measured.json()
     clock_tick = 0.01
     return {**printed, "rate": int(printed["input"] / max(printed["cpu"], clock_tick)), "peak": measured.peak_mib}
-
-
-def build_flink():
-    """Returns the command that runs a job on Flink."""
-    pom = BENCHMARKS / "flink/pom.xml"
-    jars = CACHE / f"flink-{hashlib.sha256(pom.read_bytes()).hexdigest()[:16]}"
-    if not (jars / "complete").exists():
-        jars.mkdir(exist_ok=True)
-        shutil.copy(pom, jars)
-        subprocess.run(["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=."], cwd=jars, check=True)
-        (jars / "complete").touch()
-
-    source = BENCHMARKS / "flink/LargeState.java"
-    subprocess.run(["javac", "-nowarn", "-proc:none", "-d", "classes", "-cp", jars / "*", source], check=True)
-    return [
-        "java", "-Xmx1g", f"-XX:ActiveProcessorCount={THREADS}", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-        # Flink uses reflection on these packages.
-        *(f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in ("java.lang", "java.util", "java.time")),
-        "-cp", f"classes:{jars}/*", "LargeState",
-    ]

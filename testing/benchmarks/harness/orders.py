@@ -1,9 +1,8 @@
 """The benchmarks of ../orders, which sums five million encoded orders by shop and minute."""
 import os
-import subprocess
 from statistics import median
 
-from . import duck, report
+from . import duck, kafka, report
 from .programs import measure
 
 PACKAGE = "testing/benchmarks/orders"
@@ -64,16 +63,10 @@ def formats(version, options):
 
 def topic(version, options):
     program = [version.build(PACKAGE), "-broker", f"127.0.0.1:{options.port}"]
-    kafka = version.build("testing/services/kafka")
     count = int(5_000_000 * options.scale)
     write_orders("orders.json", count)
 
-    def control_broker(action):
-        command = [kafka, action, "-dir", os.path.abspath("broker"), "-port", str(options.port)]
-        subprocess.run(command, cwd=version.source, stdout=subprocess.DEVNULL, check=True)
-
-    try:
-        control_broker("up")
+    with kafka.broker(version, options.port):
         measure(*program, "-mode", "fill", "-in", "orders.json")
         report.header("input", "million orders per CPU-second", "ratio to a consumer loop", "peak MiB")
         compare(
@@ -81,5 +74,3 @@ def topic(version, options):
             lambda: measure(*program, "-mode", "topic"),
             lambda: cpu_and_sums(measure(*program, "-mode", "loop", "-count", count)),
         )
-    finally:
-        control_broker("down")

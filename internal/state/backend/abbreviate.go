@@ -28,11 +28,11 @@ var constantTimes = [...][]byte{
 	4: binary.AppendVarint(nil, int64(model.MinTimestamp)),
 }
 
-func appendAbbreviated(dst, value []byte, due DueTimes) []byte {
-	if len(value) < minAbbreviatedBytes || len(value) > maxAbbreviatedBytes {
-		return append(append(dst, 0), value...)
-	}
+func isWorthAbbreviating(value []byte) bool {
+	return len(value) >= minAbbreviatedBytes && len(value) <= maxAbbreviatedBytes
+}
 
+func appendAbbreviated(dst, value []byte, due DueTimes) []byte {
 	var times [len(constantTimes) + len(due)][]byte
 	var buffers [len(due)][binary.MaxVarintLen64]byte
 	copy(times[:], constantTimes[:])

@@ -50,7 +50,7 @@ func (p *spillableTable) mayFitInRecord(i Entry) bool {
 // here and surface at the next write.
 func (p *spillableTable) tryCompress(i Entry) (stored bool) {
 	d := p.state.Store
-	if !p.prepareRecords() || !p.mayFitInRecord(i) {
+	if !p.prepareRecords() || !p.mayFitInRecord(i) || !d.shortHashKeepsGroup(p.hash(i)) {
 		return false
 	}
 	if p.sortIndex != nil && p.entryEpochs[i]&entrySavedBit == 0 { // queries can find a compressed key only through the sort index

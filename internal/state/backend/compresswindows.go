@@ -42,14 +42,15 @@ type windowRecords struct {
 func (t *Table) hasCompressedEntries() bool { return t.recordRef != nil && t.recordRef.count > 0 }
 
 // hash derives a record's hash from its key's hash.
-func (o *tableRef) hash(hash uint64) uint64 {
-	return nonzeroHash(hash) + o.hashOffset()
-}
+func (o *tableRef) hash(hash uint64) uint64 { return hash + o.hashOffset() }
 
-// keyHash is the inverse of hash.
+// keyHash is the inverse of hash. It returns the [bytetable.ShortHash] of the key's hash.
 func (o *tableRef) keyHash(r *compressedRecord) uint64 { return r.Hash - o.hashOffset() }
 
-func (o *tableRef) hashOffset() uint64 { return uint64(o.tableID) * 0xD6E8FEB86659FD93 }
+// hashOffset is itself short, so that the bits which a record drops cannot carry into those that it keeps.
+func (o *tableRef) hashOffset() uint64 {
+	return bytetable.ShortHash(uint64(o.tableID) * 0xD6E8FEB86659FD93)
+}
 
 // registerTable creates the tableRef of t.
 func (r *windowRecords) registerTable(t *Table) {
@@ -86,7 +87,7 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	}
 	r := &d.budget.windowRecords
 	value, err := t.appendValueWithoutValueChunks(p.value[:0], i)
-	if err != nil || len(value) > smallEntryBytes {
+	if err != nil || len(value) > smallEntryBytes || !d.shortHashKeepsGroup(t.hash(i)) {
 		return 0, false
 	}
 	p.value = value

@@ -1,6 +1,10 @@
 package backend
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/millrace/millrace/internal/state/bytetable"
+)
 
 // A bloomFilter approximates the set of key hashes that a table has evicted, so that lookups of most other keys need
 // no read.
@@ -72,8 +76,9 @@ func (f *bloomFilter) prefetch(hashes []uint64) (checksum int) {
 	return checksum
 }
 
-// remixHash scrambles a key's hash, so that the result is not correlated with the key's group.
+// remixHash scrambles a key's hash, so that the result is not correlated with the key's group. It uses only the
+// bits that a compressed entry keeps.
 func remixHash(hash uint64) uint64 {
-	hash = nonzeroHash(hash)
+	hash = bytetable.ShortHash(hash)
 	return (hash ^ hash>>32) * 0x9E3779B97F4A7C15
 }

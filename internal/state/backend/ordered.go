@@ -231,7 +231,7 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if b, err = c.keyCoder.Append(b, key); err != nil || t.spill.isDeleted(hash, b[head:]) {
 		return false, err
 	}
-	if at, isCompressed := t.spill.records.find(hash, b[head:]); isCompressed {
+	if at, isCompressed := t.spill.records.Find(hash, b[head:]); isCompressed {
 		r := t.spill.records.read(at)
 		b = r.appendValue(nil)
 		found = true

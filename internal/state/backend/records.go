@@ -14,13 +14,15 @@ type recordTable struct {
 	value []byte // scratch
 }
 
-// The flags of a record are the entry's entryEpoch, and the following. With neither, the dueTimeIndex lacks the entry.
+// The flags of a record are the entry's entryEpoch, and the following. With neither of the first two, the dueTimeIndex lacks
+// the entry.
 const (
 	entryEpochMask = byte(entrySavedBit) | 3
 	// flagIndexedAsDue is set if the dueTimeIndex has the record's own due times.
 	flagIndexedAsDue = 1 << 2
 	// flagHasIndexedTimes is set if other times precede the value. They are those in the index, unless flagIndexedAsDue is set too.
 	flagHasIndexedTimes = 1 << 3
+	flagAbbreviated     = 1 << 4
 )
 
 const (
@@ -60,13 +62,19 @@ func (t *recordTable) add(hash uint64, key, value []byte, epoch entryEpoch, due,
 	if len(value) > t.MaxRecordBytes() {
 		return false
 	}
-	t.value = appendAbbreviated(t.value, value, due)
+	if isWorthAbbreviating(value) {
+		flags |= flagAbbreviated
+		t.value = appendAbbreviated(t.value, value, due)
+	} else {
+		t.value = append(t.value, value...)
+	}
 	return t.Add(&bytetable.Record{Hash: hash, Key: key, Value: t.value, Due: due, Flags: flags})
 }
 
-// find accepts the hash of a decoded key, which may be 0.
-func (t *recordTable) find(hash uint64, key []byte) (bytetable.Position, bool) {
-	return t.Find(nonzeroHash(hash), key)
+// shortHashKeepsGroup reports whether the hash of a record would still determine its key group. If not, the entry must not
+// be compressed. That affects a few keys in ten billion, and none if the number of groups is a power of two.
+func (d *Store) shortHashKeepsGroup(hash uint64) bool {
+	return KeyGroup(bytetable.ShortHash(hash), d.keyGroupCount) == KeyGroup(hash, d.keyGroupCount)
 }
 
 // A compressedRecord is valid until its table shrinks.
@@ -94,7 +102,12 @@ func (t *recordTable) read(at bytetable.Position) compressedRecord {
 func (r *compressedRecord) epoch() entryEpoch { return entryEpoch(r.Flags & entryEpochMask) }
 
 // appendValue appends the stored encoding of the value.
-func (r *compressedRecord) appendValue(dst []byte) []byte { return appendExpanded(dst, r.Value, r.Due) }
+func (r *compressedRecord) appendValue(dst []byte) []byte {
+	if r.Flags&flagAbbreviated == 0 {
+		return append(dst, r.Value...)
+	}
+	return appendExpanded(dst, r.Value, r.Due)
+}
 
 // markWritten marks a record as clean and indexed.
 func (t *recordTable) markWritten(r *compressedRecord) {

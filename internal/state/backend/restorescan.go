@@ -155,7 +155,10 @@ func (p *spillableTable) loadCompressed(hash uint64, key, value []byte) bool {
 	if p.sweeper != nil && p.hot.limit > 0 {
 		due[EventTime], isKnown = p.sweeper.expiryOf(value)
 	}
-	return isKnown && !hasJournal(value) && p.prepareRecords() && p.records.add(nonzeroHash(hash), key, value, entrySavedBit, due, due)
+	if !isKnown || hasJournal(value) || !p.state.shortHashKeepsGroup(hash) {
+		return false
+	}
+	return p.prepareRecords() && p.records.add(hash, key, value, entrySavedBit, due, due)
 }
 
 // skipIndexesOfLoadedGroups stops reading the due times of the key groups that the scan has passed. As fewer keys remain on

@@ -130,7 +130,7 @@ func (s *Selection) testStored(key, value []byte) error {
 	// The stored value may be outdated, and the entry may have been loaded since the selection began.
 	if i, isResident := p.Keys.findScratch(hash); isResident {
 		s.addIfMatching(i)
-	} else if _, isCompressed := p.records.find(hash, encoded); isCompressed {
+	} else if _, isCompressed := p.records.Find(hash, encoded); isCompressed {
 		s.candidates = append(s.candidates, string(encoded))
 	}
 	return nil

@@ -268,7 +268,7 @@ func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
 	if _, inMemory := p.Keys.findScratch(hash); inMemory || p.isDeleted(hash, key) {
 		return false
 	}
-	_, isCompressed := p.records.find(hash, key)
+	_, isCompressed := p.records.Find(hash, key)
 	return !isCompressed
 }
 
@@ -282,7 +282,7 @@ func (p *spillableTable) loadValue(i Entry) (found bool) {
 	head := len(p.key)
 	var err error
 	p.key, err = p.state.keyCoder.Append(p.key, p.Keys.Key(i))
-	if at, isCompressed := p.records.find(p.hash(i), p.key[head:]); err == nil && isCompressed {
+	if at, isCompressed := p.records.Find(p.hash(i), p.key[head:]); err == nil && isCompressed {
 		return p.decompress(i, at)
 	}
 	if err == nil && p.needsPointRead(p.hash(i), p.key) && !p.isDeleted(p.hash(i), p.key[head:]) {

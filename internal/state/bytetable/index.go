@@ -22,7 +22,9 @@ const (
 )
 
 func slotOf(hash uint64, at Position) slot {
-	// The high bits of a hash select its task, so they hardly vary within one table.
+	hash = ShortHash(hash)
+
+	// The highest bits of a hash select its task, so they hardly vary within one table.
 	hash = (hash ^ hash>>32) * 0x9E3779B97F4A7C15
 	tag := max(hash>>positionBits, 1)
 	return slot(tag<<positionBits | uint64(at)&positionMask)
@@ -82,10 +84,10 @@ func (x *index) shrinkIfSparse(allocator Allocator) {
 	}
 }
 
-// resize leaves the index a little more than half full.
+// resize leaves the index two thirds full. It is cheap enough for such small steps, because it moves the slots in order.
 func (x *index) resize(allocator Allocator) {
 	old := *x
-	x.allocation = allocator.allocate(max(minSlots, x.used*7/4) * slotBytes)
+	x.allocation = allocator.allocate(max(minSlots, x.used*3/2) * slotBytes)
 	for i := range old.slotCount() {
 		if s := old.at(i); s != 0 {
 			x.place(s)
@@ -94,12 +96,18 @@ func (x *index) resize(allocator Allocator) {
 	old.release()
 }
 
+// placeOf returns the place of a slot that is in the index.
+func (x *index) placeOf(s slot) int {
+	i := x.home(s)
+	for x.at(i) != s {
+		i = x.next(i)
+	}
+	return i
+}
+
 // remove shifts later slots backward, so that no search ends early.
 func (x *index) remove(s slot) {
-	gap := x.home(s)
-	for x.at(gap) != s {
-		gap = x.next(gap)
-	}
+	gap := x.placeOf(s)
 	for i := x.next(gap); x.at(i) != 0; i = x.next(i) {
 		if x.distance(x.home(x.at(i)), i) >= x.distance(gap, i) {
 			x.set(gap, x.at(i))

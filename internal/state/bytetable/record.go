@@ -9,6 +9,7 @@ import (
 
 // A Record is a key with its value.
 type Record struct {
+	// Hash is stored only as its [ShortHash], which Read returns.
 	Hash       uint64
 	Key, Value []byte
 	Due        DueTimes
@@ -22,26 +23,53 @@ type DueTimes = [3]model.Timestamp
 // Never is the time of a record that is not due.
 const Never model.Timestamp = math.MaxInt64
 
-// A record in a chunk has the following fields, then a varint for each due time, the key and the value.
+// ShortHash returns the part of a hash that a table stores: its high 40 bits.
+func ShortHash(hash uint64) uint64 { return hash &^ (1<<(8*hashOffset) - 1) }
+
+// A record in a chunk has the following fields, then the key, a varint for each due time and the value.
 const (
 	flagsOffset    = 0
-	contentsOffset = 1 // a bit for each kind of due time, and removedBit
+	contentsOffset = 1 // a bit for each kind of due time, removedBit, and the size of the key
 	sizeOffset     = 2 // of the whole record
-	hashOffset     = 4
-	keySizeOffset  = 12 // a uvarint
+	hashOffset     = 3
+	headerBytes    = 8
 
-	removedBit = 1 << 7
+	// If either size is too large for its field, both fields are 0, and the sizes follow in two bytes each.
+	longSizeOffset    = headerBytes
+	longKeySizeOffset = headerBytes + 2
+	longHeaderBytes   = headerBytes + 4
+
+	removedBit       = 1 << 3
+	keySizeShift     = 4
+	maxShortKeyBytes = math.MaxUint8 >> keySizeShift
 )
 
 func isRemoved(b []byte) bool { return b[contentsOffset]&removedBit != 0 }
-func sizeOf(b []byte) int     { return int(binary.LittleEndian.Uint16(b[sizeOffset:])) }
-func hashOf(b []byte) uint64  { return binary.LittleEndian.Uint64(b[hashOffset:]) }
+func hashOf(b []byte) uint64  { return ShortHash(binary.LittleEndian.Uint64(b)) }
 
-func (t *Table) appendHeader(dst []byte, r *Record) []byte {
-	dst = append(dst, r.Flags, 0, 0, 0)
-	dst = binary.LittleEndian.AppendUint64(dst, r.Hash)
-	dst = binary.AppendUvarint(dst, uint64(len(r.Key)))
-	for kind, due := range r.Due {
+func sizeOf(b []byte) int {
+	if b[sizeOffset] != 0 {
+		return int(b[sizeOffset])
+	}
+	return int(binary.LittleEndian.Uint16(b[longSizeOffset:]))
+}
+
+// keyBounds returns the offsets at which the key starts and ends.
+func keyBounds(b []byte) (start, end int) {
+	if b[sizeOffset] != 0 {
+		return headerBytes, headerBytes + int(b[contentsOffset]>>keySizeShift)
+	}
+	return longHeaderBytes, longHeaderBytes + int(binary.LittleEndian.Uint16(b[longKeySizeOffset:]))
+}
+
+func keyOf(b []byte) []byte {
+	start, end := keyBounds(b)
+	return b[start:end:end]
+}
+
+// appendDueTimes appends the times that are not Never, and returns a bit for each of them.
+func (t *Table) appendDueTimes(dst []byte, times DueTimes) (_ []byte, kinds byte) {
+	for kind, due := range times {
 		if due == Never {
 			continue
 		}
@@ -49,16 +77,28 @@ func (t *Table) appendHeader(dst []byte, r *Record) []byte {
 			t.baseTime = due
 			t.hasBaseTime = true
 		}
-		dst[contentsOffset] |= 1 << kind
+		kinds |= 1 << kind
 		dst = binary.AppendVarint(dst, int64(due-t.baseTime)) // an overflow is harmless, because decoding reverses it
 	}
-	binary.LittleEndian.PutUint16(dst[sizeOffset:], uint16(len(dst)+len(r.Key)+len(r.Value)))
-	return dst
+	return dst, kinds
+}
+
+// appendHeader appends the header of a record whose key, due times and value take bodyBytes.
+func appendHeader(dst []byte, r *Record, dueKinds byte, bodyBytes int) []byte {
+	fields := ShortHash(r.Hash) | uint64(r.Flags)<<(8*flagsOffset) | uint64(dueKinds)<<(8*contentsOffset)
+	if size := headerBytes + bodyBytes; size <= math.MaxUint8 && len(r.Key) <= maxShortKeyBytes {
+		fields |= uint64(len(r.Key)) << (8*contentsOffset + keySizeShift)
+		fields |= uint64(size) << (8 * sizeOffset)
+		return binary.LittleEndian.AppendUint64(dst, fields)
+	}
+	dst = binary.LittleEndian.AppendUint64(dst, fields)
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(longHeaderBytes+bodyBytes))
+	return binary.LittleEndian.AppendUint16(dst, uint16(len(r.Key)))
 }
 
 func parse(b []byte, baseTime model.Timestamp, r *Record) {
-	keySize, n := binary.Uvarint(b[keySizeOffset:])
-	rest := b[keySizeOffset+n : sizeOf(b)]
+	keyStart, keyEnd := keyBounds(b)
+	rest := b[keyEnd:sizeOf(b)]
 	for kind := range r.Due {
 		r.Due[kind] = Never
 		if b[contentsOffset]&(1<<kind) != 0 {
@@ -69,14 +109,8 @@ func parse(b []byte, baseTime model.Timestamp, r *Record) {
 	}
 	r.Flags = b[flagsOffset]
 	r.Hash = hashOf(b)
-	r.Key = rest[:keySize:keySize]
-	r.Value = rest[keySize:len(rest):len(rest)]
-}
-
-func keyOf(b []byte) []byte {
-	var r Record
-	parse(b, 0, &r)
-	return r.Key
+	r.Key = b[keyStart:keyEnd:keyEnd]
+	r.Value = rest[:len(rest):len(rest)]
 }
 
 func (t *Table) dueTimesOf(b []byte) DueTimes {

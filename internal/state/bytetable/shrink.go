@@ -1,5 +1,8 @@
 package bytetable
 
+// prefetchLen is the number of records whose slots are loaded into the CPU caches together.
+const prefetchLen = 32
+
 // IsSparse reports whether Shrink would free memory even without a limit.
 func (t *Table) IsSparse() bool {
 	return len(t.chunks) > 0 && (t.Len() == 0 || t.garbageBytes() > t.liveBytes)
@@ -13,7 +16,7 @@ func (t *Table) garbageBytes() int64 {
 }
 
 // Shrink frees memory until the table has at most maxBytes. It passes the oldest records to evict and removes them, unless
-// compaction frees enough. Any record may move to a later position.
+// compaction frees enough. Any record may move to a later position. The evict function must not add or remove records.
 //
 // If the table is sparse, Shrink also compacts one chunk, so that no call takes long.
 func (t *Table) Shrink(maxBytes int64, evict func(Position)) {
@@ -23,17 +26,33 @@ func (t *Table) Shrink(maxBytes int64, evict func(Position)) {
 	for len(t.chunks) > 0 && t.Bytes() > maxBytes {
 		if t.garbageBytes() > t.liveBytes/4 {
 			t.freeOldestChunk(t.moveToEnd)
-		} else {
-			t.freeOldestChunk(evict)
+			continue
 		}
+		t.freeOldestChunk(func(at Position) {
+			evict(at)
+			t.Remove(at)
+		})
 	}
 }
 
-func (t *Table) freeOldestChunk(beforeRemoval func(Position)) {
+// freeOldestChunk calls vacate for each record of the chunk, which must move or remove it.
+func (t *Table) freeOldestChunk(vacate func(Position)) {
 	limit := t.start + 1<<t.chunkShift
-	for at := t.Seek(0, limit); at < limit; at = t.Next(at, limit) {
-		beforeRemoval(at)
-		t.Remove(at)
+	var positions [prefetchLen]Position
+	var homes [prefetchLen]int
+	for at := t.Seek(0, limit); at < limit; {
+		n := 0
+		for ; n < prefetchLen && at < limit; n++ {
+			positions[n] = at
+			homes[n] = t.index.home(slotOf(hashOf(t.bytesFrom(at)), 0))
+			at = t.Next(at, limit)
+		}
+		for _, home := range homes[:n] { // a short loop lets the CPU overlap the cache misses
+			t.prefetchSum += int(t.index.at(home))
+		}
+		for _, position := range positions[:n] {
+			vacate(position)
+		}
 	}
 	if t.Len() == 0 {
 		t.Clear()
@@ -49,9 +68,14 @@ func (t *Table) freeOldestChunk(beforeRemoval func(Position)) {
 	t.due.forget(t.start, t.end)
 }
 
+// moveToEnd copies a record of the oldest chunk, which is about to be freed. A table with garbage has later chunks.
 func (t *Table) moveToEnd(from Position) {
 	b := t.bytesFrom(from)
 	to, space := t.reserve(sizeOf(b))
 	copy(space, b)
-	t.register(to, &Record{Hash: hashOf(b), Due: t.dueTimesOf(b)})
+	t.liveBytes -= int64(len(space))
+
+	hash := hashOf(b)
+	t.index.set(t.index.placeOf(slotOf(hash, from)), slotOf(hash, to))
+	t.due.add(to, t.dueTimesOf(b))
 }

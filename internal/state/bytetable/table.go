@@ -7,6 +7,7 @@ package bytetable
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/bits"
 
 	"github.com/millrace/millrace/model"
@@ -33,7 +34,7 @@ type Table struct {
 	baseTime    model.Timestamp
 	hasBaseTime bool
 
-	header []byte // scratch
+	prefetchSum int // accumulates prefetched slots, so that the compiler keeps the loads
 }
 
 type allocation struct {
@@ -88,16 +89,20 @@ func (t *Table) End() Position { return t.end }
 
 // Add copies a record whose key is not in the table. It returns false if the record or the table is too large.
 func (t *Table) Add(r *Record) bool {
-	t.header = t.appendHeader(t.header[:0], r)
-	size := len(t.header) + len(r.Key) + len(r.Value)
+	dueTimes, dueKinds := t.appendDueTimes(make([]byte, 0, len(r.Due)*binary.MaxVarintLen64), r.Due)
+	bodyBytes := len(r.Key) + len(dueTimes) + len(r.Value)
+	header := appendHeader(make([]byte, 0, longHeaderBytes), r, dueKinds, bodyBytes)
+	size := len(header) + bodyBytes
 	if size > t.MaxRecordBytes() || t.logBytes() > MaxBytes+MaxBytes/2 {
 		return false
 	}
 	at, space := t.reserve(size)
-	n := copy(space, t.header)
+	n := copy(space, header)
 	n += copy(space[n:], r.Key)
+	n += copy(space[n:], dueTimes)
 	copy(space[n:], r.Value)
-	t.register(at, r)
+	t.index.insert(t.allocator, slotOf(r.Hash, at))
+	t.due.add(at, r.Due)
 	return true
 }
 
@@ -117,12 +122,6 @@ func (t *Table) reserve(size int) (Position, []byte) {
 	t.end += Position(size)
 	t.liveBytes += int64(size)
 	return at, last.bytes[used:]
-}
-
-// register adds the newest record to the index and the queues.
-func (t *Table) register(at Position, r *Record) {
-	t.index.insert(t.allocator, slotOf(r.Hash, at))
-	t.due.add(at, r.Due)
 }
 
 // bytesFrom returns the used part of a chunk, from the given position.

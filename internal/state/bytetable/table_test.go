@@ -2,6 +2,7 @@ package bytetable
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -52,6 +53,7 @@ func (c *checkedTable) replace(r Record) {
 		c.Remove(at)
 	}
 	if c.Add(&r) {
+		r.Hash = ShortHash(r.Hash)
 		c.want[string(r.Key)] = r
 	}
 }
@@ -73,7 +75,8 @@ func (c *checkedTable) removeEarliest(kind int) {
 
 func randomRecord(random *rand.Rand, keys, maxSize int) Record {
 	key := random.IntN(keys)
-	r := Record{Hash: uint64(key / 2), Key: fmt.Append(nil, key), Flags: byte(random.Int())} // pairs of keys collide
+	r := Record{Key: fmt.Appendf(nil, "%0*d", key%20, key), Flags: byte(random.Int())}
+	r.Hash = uint64(key/2)<<24 | uint64(key) // pairs of keys collide
 	r.Value = bytes.Repeat([]byte{r.Flags}, random.IntN(maxSize))
 	for kind := range r.Due {
 		r.Due[kind] = []model.Timestamp{Never, model.MinTimestamp, model.Timestamp(random.Int64())}[random.IntN(3)]
@@ -120,5 +123,19 @@ func TestReplacedRecordsDoNotAccumulate(t *testing.T) {
 	}
 	if c.Len() != 500 || c.Bytes() > 4*c.liveBytes {
 		t.Errorf("%d records of %d bytes take %d", c.Len(), c.liveBytes, c.Bytes())
+	}
+}
+
+func TestATinyRecordTakesAtMost21BytesMore(t *testing.T) {
+	const keyBytes, valueBytes = 4, 8
+	random := rand.New(rand.NewPCG(1, 0))
+	var table Table
+	table.Configure(nil, 1<<20)
+	for key := range uint32(200_000) {
+		r := Record{Hash: random.Uint64(), Key: binary.BigEndian.AppendUint32(nil, key), Value: make([]byte, valueBytes), Due: DueTimes{Never, Never, Never}}
+		table.Add(&r)
+		if n := int64(table.Len()); n > 50_000 && table.Bytes() > n*(keyBytes+valueBytes+21) {
+			t.Fatalf("%d records take %d bytes", n, table.Bytes())
+		}
 	}
 }

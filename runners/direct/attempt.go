@@ -52,7 +52,7 @@ func newAttempt(caller context.Context, j *job) *attempt {
 	a.sched = scheduler.New(scheduler.Config{
 		Context: a.ctx, Cancel: a.cancel, Plan: jobState.Plan, Parallelism: j.cfg.Parallelism, SourceBatch: j.cfg.SourceBatch,
 		Stop: j.cfg.Stop, Host: jobState.Host, Clock: jobState.Clock, Log: jobState.Log, Rules: jobState.Rules, Inspector: j.recorder.BeginAttempt(),
-		GroupMembers: a.groupMembers, OnFirstRead: jobState.Servers.RecordContact,
+		GroupMembers: a.groupMembers, OnFirstRead: jobState.Servers.RecordContact, BlockCacheBytes: jobState.BlockCacheBytes(),
 	})
 	return a
 }

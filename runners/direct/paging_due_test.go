@@ -99,7 +99,7 @@ func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for failures := range 2 {
 				const batch, memory = 8, 1 << 16
-				d := randomKeySource{n: 1200, keys: 4000}
+				d := randomKeySource{n: 2400, keys: 8000}
 				driver := &lateCommitDriver{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), failures: failures}
 				var p model.Pipeline
 				read := int64(0)

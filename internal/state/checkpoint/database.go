@@ -51,6 +51,9 @@ const (
 	readsBeforeFullCache = 100_000
 )
 
+// BlockCacheBytes returns the size of the block cache, given [Options.CacheBytes].
+func BlockCacheBytes(cacheBytes int64) int64 { return max(cacheBytes/2, minBlockCacheBytes) }
+
 func (p *pebbleDB) Get(key []byte) ([]byte, io.Closer, error) {
 	if p.pointReads.Add(1) == readsBeforeFullCache {
 		p.enlargeCache()

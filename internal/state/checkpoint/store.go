@@ -295,7 +295,7 @@ func (s *Store) rebuildWorkingDB() error {
 	if s.workingDB != nil {
 		return nil
 	}
-	l, err := s.openWorkingDB(s.baseCheckpoint, max(s.opts.CacheBytes/2, minBlockCacheBytes), s.log)
+	l, err := s.openWorkingDB(s.baseCheckpoint, BlockCacheBytes(s.opts.CacheBytes), s.log)
 	if err != nil {
 		return err
 	}

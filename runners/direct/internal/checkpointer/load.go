@@ -234,8 +234,13 @@ func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 // databaseCacheBytes returns the part of the memory budget for the database cache.
 func (c Config) databaseCacheBytes() int64 { return max(c.Memory/4, 1) }
 
+// BlockCacheBytes returns the part of the memory budget that the database needs only for reading.
+func (c Config) BlockCacheBytes() int64 {
+	return min(c.databaseCacheBytes(), checkpoint.BlockCacheBytes(c.databaseCacheBytes()))
+}
+
 // divideMemoryBudget divides the memory budget, minus the database cache, equally among the tasks that can spill state.
-// The scheduler lets a task use the memory that other tasks leave unused.
+// The scheduler lets a task use the memory that other tasks leave unused, and that of the idle block cache.
 func (d *directorySaver) divideMemoryBudget(tasks []unloadedTask) {
 	spillable := slices.DeleteFunc(slices.Clone(tasks), func(t unloadedTask) bool { return !t.Store().IsSpillable() })
 	for _, t := range spillable {

@@ -149,6 +149,7 @@ func (s *Scheduler) updateAsyncCallSaturation(t *taskState, saturated bool) {
 func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
 	m := r.stats.spill
 	s.memory.recordUsage(&t.load, m.residentBytes)
+	s.memory.recordDiskUse(m)
 	s.memory.recordBufferedOutput(&t.load, r.stats.bufferedOutputBytes)
 	if m.hasThrashed && !t.stage.thrashingLogged {
 		t.stage.thrashingLogged = true

@@ -32,6 +32,8 @@ type Config struct {
 	Parallelism int
 	// SourceBatch is the maximum number of elements that a task reads in one scheduling step.
 	SourceBatch int
+	// BlockCacheBytes is the part of the memory budget that the state database needs only once state is read from disk.
+	BlockCacheBytes int64
 	// Stop is a channel that is closed before Scheduler.Stop is called. Once it is closed, a job driven by a test script
 	// no longer skips processing time ahead.
 	Stop  <-chan struct{}

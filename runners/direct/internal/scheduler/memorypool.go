@@ -3,6 +3,8 @@ package scheduler
 // A memoryPool is the memory budget of all tasks that can spill. State makes room for the uncommitted output in memory.
 type memoryPool struct {
 	budgetBytes, residentBytes, peakResidentBytes int64
+	// idleCacheBytes is the size of the state database's block cache while no task uses the disk. State borrows that memory.
+	idleCacheBytes int64
 	// The encoded size of the output in the writers of sinks, and of that which they have prepared.
 	bufferedOutputBytes, preparedOutputBytes int64
 }
@@ -21,13 +23,30 @@ const (
 // limitFor returns a task's memory limit: its reserved share or the part of the pool that other tasks leave unused,
 // whichever is larger. The limit shrinks as other tasks and uncommitted output use more memory.
 func (p *memoryPool) limitFor(r *taskLoad) int64 {
-	reserved, budget := r.reservedBytes, p.budgetBytes
+	reserved, budget := r.reservedBytes, p.totalBytes()
 	if output := p.bufferedOutputBytes + p.preparedOutputBytes - freeOutputBytes; output > 0 && budget > 0 {
 		share := max(minStateShare, 1-float64(outputOverheadFactor*output)/float64(budget))
-		reserved = int64(share * float64(reserved))
 		budget = int64(share * float64(budget))
 	}
+	if budget != p.budgetBytes {
+		reserved = int64(float64(budget) / float64(p.budgetBytes) * float64(reserved))
+	}
 	return max(reserved, budget-(p.residentBytes-r.residentBytes))
+}
+
+// totalBytes returns the memory for all tasks, or 0 if none can spill.
+func (p *memoryPool) totalBytes() int64 {
+	if p.budgetBytes == 0 {
+		return 0
+	}
+	return p.budgetBytes + p.idleCacheBytes
+}
+
+// recordDiskUse returns the block cache's memory for good, once a task has spilled an entry or read a stored one.
+func (p *memoryPool) recordDiskUse(m spillStats) {
+	if m.evicted > 0 || m.loaded > 0 {
+		p.idleCacheBytes = 0
+	}
 }
 
 func (p *memoryPool) recordUsage(r *taskLoad, resident int64) {

@@ -17,3 +17,22 @@ func TestUncommittedOutputLowersTheMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestStateBorrowsTheBlockCacheUntilItUsesTheDisk(t *testing.T) {
+	for _, diskUse := range []spillStats{{evicted: 1}, {loaded: 1}} {
+		pool := memoryPool{budgetBytes: 96, idleCacheBytes: 24}
+		large, small := taskLoad{reservedBytes: 48}, taskLoad{reservedBytes: 48}
+		pool.recordUsage(&large, 100)
+		pool.recordUsage(&small, 10)
+		pool.recordDiskUse(spillStats{compressed: 1000})
+		if l, s := pool.limitFor(&large), pool.limitFor(&small); l != 110 || s != 60 {
+			t.Errorf("before anything spills, the limits are %d and %d", l, s)
+		}
+
+		pool.recordDiskUse(diskUse)
+		pool.recordDiskUse(spillStats{})
+		if l, s := pool.limitFor(&large), pool.limitFor(&small); l != 86 || s != 48 {
+			t.Errorf("after %+v, the limits are %d and %d", diskUse, l, s)
+		}
+	}
+}

@@ -152,6 +152,7 @@ func (s *Scheduler) markAllRunnable() {
 	if s.scriptedTime {
 		s.now = 0 // test scripts begin at the Unix epoch
 	}
+	s.memory.idleCacheBytes = s.cfg.BlockCacheBytes
 	for _, t := range s.tasks {
 		s.unfinishedTasks++
 		r := t.task.statusAfterRestore()

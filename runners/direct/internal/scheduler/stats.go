@@ -116,7 +116,7 @@ func (s *Scheduler) Stats() StatsSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := StatsSnapshot{Counts: map[*model.Node]engine.Counts{}, Sources: map[string]runners.SourceReport{}}
-	v.Checkpoints.Paging.Budget, v.Checkpoints.Paging.Most = s.memory.budgetBytes, s.memory.peakResidentBytes
+	v.Checkpoints.Paging.Budget, v.Checkpoints.Paging.Most = s.memory.totalBytes(), s.memory.peakResidentBytes
 	for _, t := range s.tasks {
 		v.addTaskStats(&t.stats)
 	}

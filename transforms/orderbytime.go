@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 )
@@ -34,17 +35,22 @@ import (
 // defined order. The guarantee ends at [WithTimestamps], merging windows, a [Flatten] with an unsorted collection, and any
 // stateful transform; apply OrderByTime after those. See docs/guide/state.md.
 //
-// State: the buffered values, plus a few hundred bytes per key and window that has any.
+// State: the buffered values, plus a few hundred bytes per key and window that has any at a checkpoint.
 func OrderByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], ties func(a, b V) int, opts ...model.Option) model.PCollection[model.KV[K, V]] {
 	if err := requireNonMerging(c); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: orderByTimeKind, Inputs: inputList(c), Err: err, Options: opts})
 	}
-	return parDoKeyed(c, orderByTimeKind, model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, orderByTime[K, V]{ties, state.NewOrderedList[V]("waiting"), state.NewEventTimer("passed")}, opts)
+	stored := orderByTime[K, V]{ties, state.NewOrderedList[V]("waiting"), state.NewEventTimer("passed")}
+	out := parDoKeyed(c, orderByTimeKind, model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, stored, opts)
+	if added := out.Collection(); added != nil {
+		timesort.InstallForOrderByTime[K](added.Producer, ties)
+	}
+	return out
 }
 
 const orderByTimeKind = "OrderByTime"
 
-// orderByTime is the KeyedDoFn of OrderByTime.
+// orderByTime is the KeyedDoFn of OrderByTime. It gets only the values that package timesort does not emit from memory.
 type orderByTime[K comparable, V any] struct {
 	compareTies   func(a, b V) int
 	pendingValues state.OrderedList[V]

@@ -66,7 +66,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/engine/sideinput"}},
 	{Packages: []string{"internal/engine/dofn"}},
 	{ // the families of operators that import no other
-		Packages: []string{"internal/engine/aggregation", "internal/engine/intervaljoin", "internal/engine/queryable", "internal/engine/sinkwriter"},
+		Packages: []string{"internal/engine/aggregation", "internal/engine/intervaljoin", "internal/engine/queryable", "internal/engine/sinkwriter", "internal/engine/timesort"},
 		Except:   []string{"internal/engine/sideinput", "internal/engine/dofn"},
 	},
 	{Packages: []string{"internal/engine/internal/operatortest"}},
@@ -165,7 +165,7 @@ var Table = []Layer{
 	{Packages: []string{"internal/sql/bind"}, Only: []string{"internal/util/lists", "model", "windowing", "internal/sql/value", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/naming"}},
 	{Packages: []string{"internal/sql/pagedjoin"}, Only: []string{"model", "model/coder", "internal/util/splitmix", "internal/state/backend", "internal/state/joinpage", "internal/state/schema", "internal/engine", "internal/sql/value", "internal/sql/logical"}},
 	{Packages: []string{"internal/sql/keylookup"}, Only: []string{"model", "model/metric", "internal/engine", "transforms", "internal/sql/value"}},
-	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/sql/keylookup", "internal/sql/pagedjoin", "internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "internal/transforms/reloads", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
+	{Packages: []string{"internal/sql/plan"}, Only: []string{"internal/engine/timesort", "internal/sql/keylookup", "internal/sql/pagedjoin", "internal/resolved", "internal/util/lists", "model", "model/metric", "model/state", "windowing", "internal/plan", "internal/transforms/reloads", "transforms", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind"}}, // compiles to the public transforms
 	{Packages: []string{"internal/sql/script"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"internal/sql/console", "streamsql"}, Except: []string{"internal/engine", "runners/direct", "io/..."}},
 	{Packages: []string{"io/tables/internal/..."}, Except: []string{"internal/engine", "runners/direct"}, Together: true},

@@ -1,14 +1,20 @@
 package simulate_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"iter"
+	"slices"
+	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/testing/simulate"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
 )
 
 // A burstCounter emits the number of a key's sightings after each second without one.
@@ -75,4 +81,39 @@ func twoInputsInTimeOrder(p *model.Pipeline) {
 	fn := burstSpeller{state.NewValue[string]("inputs"), state.NewEventTimer("timeout")}
 	simulate.Output(transforms.CoParDoKeyed(left, right, fn))
 	simulate.Output(transforms.CoParDoKeyed(left, right, fn, transforms.WithSide(transforms.AsIterable(transforms.Create(p, 1, 2, 3)))))
+}
+
+func TestSimulatedSortersAreExactlyOnce(t *testing.T) {
+	simulatePipelines(t, []pipeline{
+		{name: "ties", build: func(p *model.Pipeline) { sortedInstants(readSightings(p, sightings(120, 3))) }},
+		{name: "late rows", build: func(p *model.Pipeline) { sortedInstants(stragglers(p, 120, 3)) }},
+		{name: "order of ties", build: func(p *model.Pipeline) {
+			latestFirst := func(a, b sighting) int { return cmp.Compare(b.N, a.N) }
+			outputSuccessions(transforms.OrderByTime(readSightings(p, sightings(120, 3)), latestFirst))
+		}},
+	}, 4500)
+}
+
+// sortedInstants has the transforms of SQL's OVER on a stream.
+func sortedInstants(all model.PCollection[model.KV[string, sighting]]) {
+	var late model.LateData[model.KV[string, sighting]]
+	groups := transforms.GroupByKey(transforms.Window(all, in(windowing.Fixed{Size: time.Microsecond})), late.To())
+	timesort.InstallForInstants[string, sighting](groups.Collection().Producer)
+	outputDropped(late.Collection())
+
+	peers := transforms.Map(groups, func(g model.KV[string, iter.Seq[sighting]]) model.KV[string, string] {
+		byNumber := func(a, b sighting) int { return cmp.Compare(a.N, b.N) }
+		return model.KVOf(g.Key, fmt.Sprint(slices.SortedFunc(g.Value, byNumber)))
+	})
+	outputSuccessions(transforms.OrderByTime(transforms.Window(peers, in(windowing.Global{})), nil))
+}
+
+// outputSuccessions outputs each value with the previous one of its key.
+func outputSuccessions[V any](c model.PCollection[model.KV[string, V]]) {
+	last := state.NewValue[V]("last")
+	simulate.Output(transforms.DoKeyed(c, []state.Cell{last}, func(_ context.Context, e *transforms.Keyed[string, V], out transforms.Output[string]) error {
+		out.Emit(fmt.Sprintf("%s: %v after %v", e.Key, e.Value, last.Get(e)))
+		last.Set(e, e.Value)
+		return nil
+	}))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/internal/sql/aggregate"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
@@ -70,11 +71,14 @@ func sortGroups(b *builder, groups model.PCollection[model.KV[value.Row, iter.Se
 }
 
 // overInTimeOrder computes the functions on a stream. Rows with equal timestamps can be in each other's frames, so they are
-// collected first, in windows of one microsecond. Those windows also drop and count late rows.
+// collected first, in windows of one microsecond. Those windows also drop and count late rows. A sorter stands in for them,
+// except for the rows that wait at a checkpoint.
 func (b *builder) overInTimeOrder(o *physical.Over, rows model.PCollection[Pair], e *aggregate.Evaluator) model.PCollection[Pair] {
 	peersName, orderName, framesName := b.names.OverInTimeOrder(o, e.Columns)
 	instants := inWindows(b, rows, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
-	peers := sortGroups(b, transforms.GroupByKey(instants, append(b.lateRows(o.Partition, e.Columns), peersName)...), e)
+	groups := checked(transforms.GroupByKey(instants, append(b.lateRows(o.Partition, e.Columns), peersName)...))
+	timesort.InstallForInstants[value.Row, value.Row](groups.Collection().Producer)
+	peers := sortGroups(b, groups, e)
 	ordered := transforms.OrderByTime(unwindowed(b, peers), nil, orderName)
 	f := frames{evaluator: e, partition: state.NewValue[aggregate.Partition]("partition")}
 	if o.Retention == 0 {

@@ -58,6 +58,15 @@ func (d *Store) IsSpillable() bool {
 	return len(d.indexStateIDs)+len(d.budget.windowedStates)+len(d.spillableShared) > 0
 }
 
+// UnusedBytes returns the part of the memory budget that the state did not use when it was last measured. An operator may
+// fill it with data that is not state yet.
+func (d *Store) UnusedBytes() int64 {
+	if d.spillConfig == nil {
+		return math.MaxInt64
+	}
+	return d.spillConfig.Bytes - d.spillConfig.Resident
+}
+
 // NotifyCommitted notifies the store that the last frozen checkpoint was committed. Nothing is spilled between Freeze and
 // NotifyCommitted, because an eviction would leak into that checkpoint and the entries saved for it are not yet readable. If
 // a checkpoint fails, NotifyCommitted is not called, and the next checkpoint includes its changes.

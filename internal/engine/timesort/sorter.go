@@ -72,13 +72,18 @@ func (s *sorter) Receive(port int, batch any) {
 	if s.mustStore() {
 		s.storeAll()
 	}
-
-	// A trace shows the timers of the backing operator.
-	if s.op.IsTracing() {
+	if s.areTimersObserved() {
 		s.Receiver.Receive(port, batch)
 		return
 	}
 	s.records.receive(batch)
+}
+
+// areTimersObserved reports whether a trace shows the timers of the backing operator, or a rehearsal compares them. All
+// records then bypass the queue, so that the timers do not depend on the times of checkpoints.
+func (s *sorter) areTimersObserved() bool {
+	clock := s.op.FrozenClock()
+	return s.op.IsTracing() || clock != nil && clock.OnSetTimer != nil
 }
 
 // mustStore reports whether the queue must be emptied before the next batch.
@@ -87,7 +92,7 @@ func (s *sorter) mustStore() bool {
 	switch {
 	case s.queue.len() == 0:
 		return false
-	case s.op.IsTracing(), s.queue.heapAdds >= maxHeapAdds:
+	case s.areTimersObserved(), s.queue.heapAdds >= maxHeapAdds:
 		return true
 	case store == nil:
 		return false

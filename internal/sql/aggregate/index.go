@@ -24,8 +24,9 @@ type block struct {
 	total  int64
 }
 
-// maxBlockLen balances the cost of an insertion against that of finding a position.
-const maxBlockLen = 512
+// maxBlockLen balances the cost of an insertion, which moves half a block, against that of finding a position, which passes
+// half of the blocks.
+func (x *valueIndex) maxBlockLen() int { return min(max(32, len(x.blocks)), 512) }
 
 func (*valueIndex) AppendBinary(b []byte) ([]byte, error) { return b, nil }
 
@@ -52,12 +53,13 @@ func (x *valueIndex) add(o occurrence, compare func(a, b value.Value) int) {
 		if x.blocks = slices.Delete(x.blocks, i, i+1); len(x.blocks) == 0 {
 			x.blocks = nil
 		}
-	} else if len(b.values) > maxBlockLen {
-		upper := block{values: slices.Clone(b.values[maxBlockLen/2:])}
+	} else if len(b.values) > x.maxBlockLen() {
+		half := len(b.values) / 2
+		upper := block{values: slices.Clone(b.values[half:])}
 		for _, moved := range upper.values {
 			upper.total += moved.times
 		}
-		b.values, b.total = b.values[:maxBlockLen/2], b.total-upper.total
+		b.values, b.total = b.values[:half], b.total-upper.total
 		x.blocks = slices.Insert(x.blocks, i+1, upper)
 	}
 }

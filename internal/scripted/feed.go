@@ -30,6 +30,8 @@ type Record struct {
 	Element any
 	// Deletes is set if Element is a row that leaves its table.
 	Deletes bool
+	// JoinsPrevious is set if the test has added Element in one call with the previous one.
+	JoinsPrevious bool
 }
 
 // A Partition is a log that outlasts the processes of a job. It is one split.

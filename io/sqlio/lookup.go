@@ -142,11 +142,15 @@ func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 		}
 		key := s.key(len(byKey), row)
 		if _, duplicate := byKey[key]; duplicate {
-			return nil, fmt.Errorf("several rows have the lookup key %v; use a unique key, or select one row per key with Query", key)
+			return nil, duplicateKeyError(key)
 		}
 		byKey[key] = row
 	}
 	return byKey, rows.Err()
+}
+
+func duplicateKeyError(key any) error {
+	return fmt.Errorf("several rows have the lookup key %v; use a unique key, or select one row per key with Query", key)
 }
 
 type lookupReader[K comparable, T any] struct {

@@ -54,7 +54,11 @@ func (s *lookupSource[K, T]) ScriptedInputs() []scripted.Input {
 // applyChanges implements [scripted.Input.Load].
 func (s *lookupSource[K, T]) applyChanges(_ context.Context, changes []scripted.Record) (any, error) {
 	rows := map[K]T{}
+	addedTogether := map[K]bool{}
 	for i, c := range changes {
+		if !c.JoinsPrevious {
+			clear(addedTogether)
+		}
 		all, hasAllRows := c.Element.(*map[K]T)
 		row, _ := c.Element.(*T)
 		switch {
@@ -68,7 +72,12 @@ func (s *lookupSource[K, T]) applyChanges(_ context.Context, changes []scripted.
 		case c.Deletes:
 			delete(rows, s.key(i, *row))
 		default:
-			rows[s.key(i, *row)] = *row
+			key := s.key(i, *row)
+			if addedTogether[key] {
+				return nil, fmt.Errorf("sqlio: %v: %w; to update a row in a test, add it in a call of its own", s.sourceInput, duplicateKeyError(key))
+			}
+			addedTogether[key] = true
+			rows[key] = *row
 		}
 	}
 	return &rows, nil

@@ -136,6 +136,7 @@ func (in jobInput) add(at time.Time, values any, deletes bool) {
 	for i := range all.Len() {
 		v := all.Index(i)
 		record := &scripted.Record{Time: model.TimestampOf(at), Element: scriptedjob.Clone(v.Addr().Interface()), Deletes: deletes}
+		record.JoinsPrevious = i > 0
 		in.append(0, formatValue(v.Interface()), record)
 	}
 }

@@ -163,6 +163,9 @@ func (d *decoder) newRow(members []string, object string) (value.Row, error) {
 }
 
 func countMembers(object string) (n int) {
+	if len(object) <= len("{}") { // the key of most records
+		return 0
+	}
 	for range value.Members(object) {
 		n++
 	}

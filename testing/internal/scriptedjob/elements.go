@@ -137,7 +137,7 @@ func (in *input) load(ctx context.Context, records []*scripted.Record) (any, err
 		if err != nil {
 			return nil, err
 		}
-		changes = append(changes, scripted.Record{Element: value, Deletes: r.Deletes})
+		changes = append(changes, scripted.Record{Element: value, Deletes: r.Deletes, JoinsPrevious: r.JoinsPrevious})
 	}
 	return in.description.Load(ctx, changes)
 }

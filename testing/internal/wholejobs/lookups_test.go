@@ -317,3 +317,13 @@ func TestAnEditAddsALookupByAnotherColumn(t *testing.T) {
 		regions.Want(t, `{"region":"north"}`, `{"region":"north 1"}`)
 	})
 }
+
+func TestALookupKeyThatIsNotUniqueFailsTheJob(t *testing.T) {
+	wantFailure(t, func(t testing.TB) {
+		streamtest.RunJob(t, feeJob{}.build, func(job *streamtest.Job) {
+			streamtest.ReplaceRawSource(job, "orders", 1)
+			streamtest.ReplaceSource[Fee](job, "fees").Add(Fee{"north", 1}, Fee{"south", 1}, Fee{"north", 2})
+			job.Checkpoint()
+		})
+	}, "several rows have the lookup key north")
+}

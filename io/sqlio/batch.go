@@ -85,7 +85,9 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 		}
 		b.values = append(b.values, v)
 	}
-	b.bufferedKeys[key] = true
+	if key != "" {
+		b.bufferedKeys[key] = true
+	}
 	return nil
 }
 

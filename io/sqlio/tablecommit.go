@@ -146,7 +146,9 @@ func (t *tableCommit) send(ctx context.Context, tx *sql.Tx, changes []rowChange,
 	return t.upserter.applyWith(ctx, t.table, tx, func(b *upsertBatch) error {
 		b.guard = guard
 		b.values = make([]any, 0, len(changes)*len(b.fields))
-		b.bufferedKeys = make(map[string]bool, len(changes))
+		if !t.upserter.inserts {
+			b.bufferedKeys = make(map[string]bool, len(changes))
+		}
 		for i := range changes {
 			if err := t.add(ctx, b, &changes[i]); err != nil {
 				return err

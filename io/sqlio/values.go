@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/io/internal/dbcatalog"
@@ -150,8 +151,13 @@ func (a *statementArgs) bindArrays(columns []dbcatalog.Column, rows int, valueAt
 	return "unnest(" + strings.Join(arrays, ", ") + ") WITH ORDINALITY millrace_rows (" + strings.Join(names, ", ") + ", n)"
 }
 
+// arrayBuffers has the *[]byte in which arrays are built. Growing a new one for each array would allocate thrice its size.
+var arrayBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 func (a *statementArgs) bindArray(c dbcatalog.Column, rows int, valueAt func(row int) any) string {
-	array := append(make([]byte, 0, 16*rows), '{')
+	buffer := arrayBuffers.Get().(*[]byte)
+	defer arrayBuffers.Put(buffer)
+	array := append((*buffer)[:0], '{')
 	var text []byte
 	for row := range rows {
 		plain, ok := plainValue(c, valueAt(row))
@@ -167,17 +173,21 @@ func (a *statementArgs) bindArray(c dbcatalog.Column, rows int, valueAt func(row
 		array = append(array, ',')
 	}
 	array[len(array)-1] = '}'
+	*buffer = array
 	return a.bind(string(array)) + "::text::text[]"
 }
 
 func appendQuotedElement(dst, text []byte) []byte {
 	dst = append(dst, '"')
-	for _, c := range text {
+	copied := 0
+	for i, c := range text {
 		if c == '"' || c == '\\' {
+			dst = append(dst, text[copied:i]...)
 			dst = append(dst, '\\')
+			copied = i
 		}
-		dst = append(dst, c)
 	}
+	dst = append(dst, text[copied:]...)
 	return append(dst, '"')
 }
 

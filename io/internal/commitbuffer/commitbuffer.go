@@ -71,6 +71,9 @@ func (w *Writer) Write(_ context.Context, v any, _ *model.Meta) error {
 		return err
 	}
 	w.scratch = encoded
+	if len(w.elements) == cap(w.elements) { // append would grow a large slice by a quarter, and copy each element five times
+		w.elements = slices.Grow(w.elements, len(w.elements))
+	}
 	w.elements = append(w.elements, slices.Clone(encoded))
 	w.Bytes += len(encoded)
 	return nil

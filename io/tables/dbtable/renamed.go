@@ -22,6 +22,10 @@ func missingColumn(names []string, cells []cell) string {
 
 // checkRenamed rejects such a row. The sink writes the columns with the given names, whose indexes are in positions.
 func checkRenamed(table string, names []string, positions map[string]int, cells []cell) error {
+	// Most rows have all columns in order, which is cheaper to verify than to look each up.
+	if slices.EqualFunc(names, cells, func(name string, c cell) bool { return c.Column == name }) {
+		return nil
+	}
 	i := slices.IndexFunc(cells, func(c cell) bool {
 		_, isWritten := positions[c.Column]
 		return !isWritten

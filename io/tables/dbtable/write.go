@@ -30,14 +30,9 @@ func write(t *script.Table, out script.Output) error {
 	} else if t.Choice("on_error", "fail", "skip") == "skip" {
 		t.Fail("on_error", "INSERT INTO cannot skip the rows that the database rejects; remove the option")
 	}
+	textBytes := usualTextBytes(t)
 	rows := transforms.Map(out.Rows, func(kv plan.Pair) row {
-		cells := make([]cell, 0, len(t.Columns))
-		for i, c := range t.Columns {
-			if v := kv.Value.Get(i); !v.Null {
-				cells = append(cells, cell{c.Name, value.Format(c.Type, v, time.UTC)})
-			}
-		}
-		return model.KVOf(kv.Key, cells)
+		return model.KVOf(kv.Key, cellsOf(t, kv.Value, textBytes))
 	}, model.Name(out.Name+"/records"), func(d *model.Definition) { d.Traits.OneRow = out.HasUniqueKeys })
 	driverName := t.Required("driver")
 	db := open(t)
@@ -90,6 +85,39 @@ func write(t *script.Table, out script.Output) error {
 	}
 	scripted.DescribeOutput(rows.Pipeline(), scriptedOutput(t))
 	return nil
+}
+
+// cellsOf returns the cells of a row. Their texts share one allocation of textBytes, as far as they fit.
+func cellsOf(t *script.Table, r value.Row, textBytes int) []cell {
+	cells := make([]cell, 0, len(t.Columns))
+	free := make([]byte, 0, textBytes)
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		switch v := r.Get(i); {
+		case v.Null:
+		case c.Type.Kind == value.Text:
+			cells = append(cells, cell{c.Name, v.S})
+		default:
+			text := value.Append(free, c.Type, v, time.UTC)
+			cells = append(cells, cell{c.Name, value.View(text)})
+			free = text[len(text):]
+		}
+	}
+	return cells
+}
+
+// usualTextBytes estimates the size of the texts that cellsOf formats for a row.
+func usualTextBytes(t *script.Table) (n int) {
+	for _, c := range t.Columns {
+		switch c.Type.Kind {
+		case value.Text:
+		case value.Timestamp, value.TimestampTZ:
+			n += len("2006-01-02 15:04:05.999999+00")
+		default:
+			n += 12
+		}
+	}
+	return n
 }
 
 // ownershipOf returns the option ownership.

@@ -178,11 +178,28 @@ func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a
 			return false
 		}
 	}
+	j.addWaiting(s, at, a)
+	return true
+}
+
+// processSorted implements lookupJoin.
+func (j *asOf[A, B]) processSorted(s state.Scope, at model.Timestamp, a A, isDue bool, emit emitJoined[A, B]) {
+	// The results of a key are in order of time, so an element must not overtake a stored one.
+	first, hasWaiting := j.pendingElements.Earliest(s)
+	if !isDue || hasWaiting && first <= at {
+		j.addWaiting(s, at, a)
+		return
+	}
+	version, found, _ := j.versionAt(s, j.lookupTime(at, a))
+	emit(at, a, version, true, found)
+}
+
+// addWaiting stores an element until the watermark passes its timestamp.
+func (j *asOf[A, B]) addWaiting(s state.Scope, at model.Timestamp, a A) {
 	if first, ok := j.pendingElements.Earliest(s); !ok || at < first {
 		j.setJoinTimer(s, at) // for a late element, the timer fires at once
 	}
 	j.pendingElements.Add(s, at, a)
-	return true
 }
 
 // lookupTime returns the time of the version for an element with the given timestamp.
@@ -325,6 +342,24 @@ func (j *asOf[A, B]) versionSearchStart(s state.Scope, at model.Timestamp) model
 	return model.MinTimestamp
 }
 
+// versionAt returns the version that is valid at the given time, if any, and the time at which that answer changes.
+func (j *asOf[A, B]) versionAt(s state.Scope, at model.Timestamp) (version B, found bool, changes model.Timestamp) {
+	expires := model.MinTimestamp
+	changes = model.MaxTimestamp + 1
+	for from, b := range j.versions.Range(s, j.versionSearchStart(s, at), model.MaxTimestamp+1) {
+		if from > at {
+			changes = from
+			break
+		}
+		version = b
+		expires = j.versionExpiry(from, b)
+	}
+	if at >= expires {
+		return *new(B), false, changes
+	}
+	return version, true, min(changes, expires)
+}
+
 // joinWaitingBefore joins and removes the waiting elements whose timestamps precede the given time. After limit elements,
 // it stops at the next change of timestamp.
 func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, limit int, emit emitJoined[A, B]) {
@@ -343,20 +378,7 @@ func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, li
 		last = at
 		if asOf := j.lookupTime(at, a); asOf < since || asOf >= changes {
 			since = asOf
-			found, changes = false, before
-			for from, b := range j.versions.Range(s, j.versionSearchStart(s, asOf), model.MaxTimestamp+1) {
-				if from > asOf {
-					changes = min(changes, from)
-					break
-				}
-				valid, changes = b, j.versionExpiry(from, b)
-				if found = asOf < changes; !found {
-					changes = before
-				}
-			}
-			if !found {
-				valid = *new(B)
-			}
+			valid, found, changes = j.versionAt(s, asOf)
 		}
 		emit(at, a, valid, true, found)
 	}

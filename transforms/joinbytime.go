@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/dofn"
+	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -28,6 +29,14 @@ type timeJoin[A, B any] interface {
 	onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B])
 }
 
+// A lookupJoin is a timeJoin that joins each left element once, when the watermark passes its timestamp. Those elements wait in
+// the task's sorter, so most of them need no state and no timer.
+type lookupJoin[A, B any] interface {
+	// processSorted replaces processLeft for an element that has waited in the sorter, and so is on time. If isDue is false,
+	// the element must be stored.
+	processSorted(s state.Scope, at model.Timestamp, a A, isDue bool, emit emitJoined[A, B])
+}
+
 // An emitJoined emits the join result of values a and b, with timestamp at. inA and inB report which values are present.
 type emitJoined[A, B any] func(at model.Timestamp, a A, b B, inA, inB bool)
 
@@ -42,13 +51,23 @@ func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 	layout, err := binding.Bind(reflect.TypeOf(join), join.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	spec := newTwoInputSpec(&dofn.KeyedSpec[K, leftOrRight[A, B]]{
-		Hash:   hash,
-		Layout: layout,
-		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, leftOrRight[A, B]] {
-			return timeJoinCallbacks(op, outs, s, join, fn)
-		},
-	}, joinInputAdapters[K, A, B]())
+	keyedSpec := func(delivery *timesort.Delivery) *dofn.KeyedSpec[K, leftOrRight[A, B]] {
+		return &dofn.KeyedSpec[K, leftOrRight[A, B]]{
+			Hash:   hash,
+			Layout: layout,
+			Calls: func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[K, leftOrRight[A, B]] {
+				return timeJoinCallbacks(op, outs, s, join, fn, delivery)
+			},
+		}
+	}
+	spec := newTwoInputSpec(keyedSpec(new(timesort.Arrived)), joinInputAdapters[K, A, B]())
+	if _, ok := join.(lookupJoin[A, B]); ok {
+		spec.NewReceiver = func(op *engine.Op, outs [][]any) engine.Receiver {
+			delivery := new(timesort.Delivery) // one for each task
+			backing := dofn.NewKeyedExchange(keyedSpec(delivery)).NewReceiver(op, outs)
+			return timesort.ForLookups[K](op, backing, delivery, func(e *leftOrRight[A, B]) bool { return !e.isRight })
+		}
+	}
 	d.Spec, spec.Late = spec, engine.DropsBehindWatermark
 	if rule, ok := join.(interface{ lateRule() engine.LateRule }); ok {
 		spec.Late = rule.lateRule()
@@ -129,7 +148,7 @@ func joinInputAdapters[K comparable, A, B any]() [2]func(next engine.Emit[model.
 }
 
 // timeJoinCallbacks returns a task's element, timer and end-of-input callbacks for an event-time join.
-func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, join timeJoin[A, B], fn func(K, A, B, bool, bool) R) dofn.KeyedCalls[K, leftOrRight[A, B]] {
+func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, join timeJoin[A, B], fn func(K, A, B, bool, bool) R, delivery *timesort.Delivery) dofn.KeyedCalls[K, leftOrRight[A, B]] {
 	next := engine.Tee[R](outs[0])
 	dropLeft, dropRight := lateElementDropper[K, A](op, outs), lateElementDropper[K, B](op, outs)
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
@@ -143,6 +162,7 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 		next(&meta, &out)
 	}
 	inOrder := plan.HasKeysInOrder(op.Node)
+	lookups, _ := join.(lookupJoin[A, B])
 	return dofn.KeyedCalls[K, leftOrRight[A, B]]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, leftOrRight[A, B]]) error {
 			row.Key = e.Key
@@ -150,6 +170,8 @@ func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s
 				if !join.processRight(s, m.Timestamp, op.FirstInputWatermark(), e.Value.right, inOrder, emit) {
 					dropRight(m.Timestamp, model.KV[K, B]{Key: e.Key, Value: e.Value.right})
 				}
+			} else if *delivery != timesort.Arrived {
+				lookups.processSorted(s, m.Timestamp, e.Value.left, *delivery == timesort.Due, emit)
 			} else if !join.processLeft(s, m.Timestamp, op.FirstInputWatermark(), e.Value.left, emit) {
 				dropLeft(m.Timestamp, model.KV[K, A]{Key: e.Key, Value: e.Value.left})
 			}

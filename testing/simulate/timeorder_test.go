@@ -94,6 +94,27 @@ func TestSimulatedSortersAreExactlyOnce(t *testing.T) {
 	}, 4500)
 }
 
+// A checkpoint stores the waiting elements of a temporal join, even those that the watermark has just passed. They must not
+// count as late, and later elements must not overtake them.
+func TestSimulatedTemporalJoinsKeepTheOrderOfEachKey(t *testing.T) {
+	joined := func(versions int, opts ...model.Option) func(*model.Pipeline) {
+		return func(p *model.Pipeline) {
+			elements := readSightings(p, distinctTimeSightings(400, 1))
+			table := deleting(readSightings(p, distinctTimeSightings(versions, 3)))
+			outputSuccessions(transforms.JoinAsOf(elements, table, func(word string, a sighting, b *sighting, found bool) model.KV[string, string] {
+				if !found {
+					b = &sighting{}
+				}
+				return model.KVOf(word, both(word, a, *b, found))
+			}, opts...))
+		}
+	}
+	simulatePipelines(t, []pipeline{
+		{name: "many versions", build: joined(300)},
+		{name: "few versions that expire", build: joined(40, transforms.ValidFor(6*time.Second))},
+	}, 4600)
+}
+
 // sortedInstants has the transforms of SQL's OVER on a stream.
 func sortedInstants(all model.PCollection[model.KV[string, sighting]]) {
 	var late model.LateData[model.KV[string, sighting]]

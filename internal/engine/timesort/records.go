@@ -20,6 +20,15 @@ type header[K comparable, V any] struct {
 	mayWait bool
 }
 
+func (h *header[K, V]) waitsAt(watermark model.Timestamp) bool { return h.mayWait && h.at >= watermark }
+
+func elementHeader[K comparable, V any](r *engine.KeyedElement[K, V]) header[K, V] {
+	at, w := r.Meta.Timestamp, r.Meta.Window
+
+	// A value at the last instant of its window, or beyond, may be emitted when the window expires.
+	return header[K, V]{hash: r.Hash, key: &r.Key, value: &r.Value, at: at, window: w, mayWait: at < w.MaxTimestamp()}
+}
+
 // typedRecords implements [records] for shuffled records of type R.
 type typedRecords[K comparable, V, R any] struct {
 	sorter   *sorter
@@ -47,14 +56,29 @@ func install[K comparable, V, R any](n *model.Node, headerOf func(*R) header[K, 
 	newBacking := x.NewReceiver
 	x.NewReceiver = func(op *engine.Op, outs [][]any) engine.Receiver {
 		s := newSorter(op, newBacking(op, outs))
-		s.records = &typedRecords[K, V, R]{
-			sorter:   s,
-			headerOf: headerOf,
-			emit:     newEmit(op, outs[0]),
-			sizer:    newSizer(op, reflect.TypeFor[K](), reflect.TypeFor[V](), reflect.TypeFor[R]()),
-		}
+		records := newTypedRecords(s, headerOf)
+		records.emit = newEmit(op, outs[0])
+		s.records = records
 		return s
 	}
+}
+
+func newTypedRecords[K comparable, V, R any](s *sorter, headerOf func(*R) header[K, V]) *typedRecords[K, V, R] {
+	return &typedRecords[K, V, R]{
+		sorter:   s,
+		headerOf: headerOf,
+		sizer:    newSizer(s.op, reflect.TypeFor[K](), reflect.TypeFor[V](), reflect.TypeFor[R]()),
+	}
+}
+
+func (t *typedRecords[K, V, R]) anyWaits(batch any) bool {
+	rows := batch.(*engine.Records[R]).Rows
+	for i := range rows {
+		if h := t.headerOf(&rows[i]); h.waitsAt(t.sorter.watermark) {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *typedRecords[K, V, R]) receive(batch any) {
@@ -66,7 +90,7 @@ func (t *typedRecords[K, V, R]) receive(batch any) {
 		}
 
 		h := t.headerOf(&rows[i])
-		if !h.mayWait || h.at < s.watermark {
+		if !h.waitsAt(s.watermark) {
 			// An operator does not pause before the first record of a batch.
 			t.toBacking.Rows = append(t.toBacking.Rows, rows[i])
 			s.Receiver.Receive(0, &t.toBacking)
@@ -88,7 +112,7 @@ func (t *typedRecords[K, V, R]) receive(batch any) {
 	}
 }
 
-func (t *typedRecords[K, V, R]) store(indexes []int) {
+func (t *typedRecords[K, V, R]) deliver(indexes []int) {
 	for _, i := range indexes {
 		t.toBacking.Rows = append(t.toBacking.Rows, t.waiting[i])
 	}

@@ -36,6 +36,9 @@ type sorter struct {
 	isMidTimestamp bool
 	isEmitting     bool // the current output comes from the queue
 
+	hasLookups bool      // see [ForLookups]
+	delivery   *Delivery // never nil
+
 	indexes []int // scratch
 }
 
@@ -43,8 +46,10 @@ type sorter struct {
 type records interface {
 	// receive calls [sorter.enqueue] or the backing operator for each record of a batch.
 	receive(batch any)
-	// store moves records to the backing operator.
-	store(indexes []int)
+	// anyWaits reports whether receive would enqueue a record of a batch.
+	anyWaits(batch any) bool
+	// deliver moves records to the backing operator.
+	deliver(indexes []int)
 	// group removes records with the same timestamp and window, and divides them by key.
 	group(indexes []int)
 	// emitKey emits the next key of that group.
@@ -55,7 +60,7 @@ type records interface {
 
 //go:noinline
 func newSorter(op *engine.Op, backing engine.Receiver) *sorter {
-	s := &sorter{Receiver: backing, op: op}
+	s := &sorter{Receiver: backing, op: op, delivery: new(Delivery)}
 	s.setWatermarks(model.MinTimestamp)
 	op.AfterFlush(s.storeAll)
 	return s
@@ -72,7 +77,7 @@ func (s *sorter) Receive(port int, batch any) {
 	if s.mustStore() {
 		s.storeAll()
 	}
-	if s.areTimersObserved() {
+	if s.areTimersObserved() || !s.records.anyWaits(batch) {
 		s.Receiver.Receive(port, batch)
 		return
 	}
@@ -109,14 +114,22 @@ func (s *sorter) storeAll() { s.storeBefore(model.MaxTimestamp) }
 
 // storeBefore moves the records with earlier timestamps to the backing operator. None is due there, so it emits none of them.
 func (s *sorter) storeBefore(end model.Timestamp) {
-	onTime := s.op.Counts.OnTime
 	for s.queue.earliest() < end && !s.op.Failed() {
-		s.indexes = s.indexes[:0]
-		for len(s.indexes) < storeBatchLen && s.queue.earliest() < end {
-			s.indexes = append(s.indexes, s.queue.pop())
-		}
-		s.records.store(s.indexes)
+		s.deliverBatch(Stored, end, storeBatchLen)
 	}
+}
+
+// deliverBatch moves at most limit records with timestamps before end to the backing operator.
+func (s *sorter) deliverBatch(reason Delivery, end model.Timestamp, limit int) {
+	s.indexes = s.indexes[:0]
+	for len(s.indexes) < limit && s.queue.earliest() < end {
+		s.indexes = append(s.indexes, s.queue.pop())
+	}
+
+	onTime := s.op.Counts.OnTime
+	*s.delivery = reason
+	s.records.deliver(s.indexes)
+	*s.delivery = Arrived
 	s.op.Counts.OnTime = onTime // they were counted on arrival
 }
 
@@ -133,6 +146,9 @@ func (s *sorter) Advance(_ int, watermark model.Timestamp) {
 
 // release emits the records of the queue that the watermark has passed. It returns false if the task has paused or failed.
 func (s *sorter) release() bool {
+	if s.hasLookups {
+		return s.releaseLookups()
+	}
 	if !s.emitGroup() {
 		return false
 	}

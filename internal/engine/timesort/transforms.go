@@ -15,13 +15,7 @@ func InstallForOrderByTime[K comparable, V any](n *model.Node, compareTies func(
 		return
 	}
 
-	headerOf := func(r *engine.KeyedElement[K, V]) header[K, V] {
-		at, w := r.Meta.Timestamp, r.Meta.Window
-
-		// A value at the last instant of its window, or beyond, may be emitted when the window expires.
-		return header[K, V]{hash: r.Hash, key: &r.Key, value: &r.Value, at: at, window: w, mayWait: at < w.MaxTimestamp()}
-	}
-	install(n, headerOf, func(op *engine.Op, consumers []any) func(*model.Meta, K, []V) {
+	install(n, elementHeader[K, V], func(op *engine.Op, consumers []any) func(*model.Meta, K, []V) {
 		next := engine.Tee[model.KV[K, V]](consumers)
 		var meta model.Meta
 		var out model.KV[K, V]

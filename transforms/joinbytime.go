@@ -65,6 +65,7 @@ func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 		spec.NewReceiver = func(op *engine.Op, outs [][]any) engine.Receiver {
 			delivery := new(timesort.Delivery) // one for each task
 			backing := dofn.NewKeyedExchange(keyedSpec(delivery)).NewReceiver(op, outs)
+			dofn.PrefetchEarly(op)
 			return timesort.ForLookups[K](op, backing, delivery, func(e *leftOrRight[A, B]) bool { return !e.isRight })
 		}
 	}

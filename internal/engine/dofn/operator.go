@@ -62,6 +62,8 @@ type keyedOp struct {
 
 	prefetchBuf []backend.Entry // keys to prefetch
 	prefetcher  prefetch.Prefetcher
+
+	prefetchesEarly bool // see PrefetchEarly
 }
 
 // A keyedWindow holds the state of one key and window. It is kept small because windows dominate the memory use of

@@ -1,6 +1,7 @@
 package dofn
 
 import (
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/internal/prefetch"
 	"github.com/millrace/millrace/internal/engine/internal/timequeue"
 	"github.com/millrace/millrace/internal/state/backend"
@@ -9,9 +10,17 @@ import (
 
 // This file implements prefetching (package prefetch) for stateful DoFns: a key's windows, state cells and timers.
 
+// PrefetchEarly makes the operator of a [KeyedSpec] prefetch with fewer keys than usual. It is for a transform whose state for a
+// key spans many cache lines.
+func PrefetchEarly(o *engine.Op) { o.Owner.(*keyedOp).prefetchesEarly = true }
+
 // shouldPrefetch reports whether the state is large enough for prefetching to help.
 func (g *keyedOp) shouldPrefetch() bool {
-	return g.keys.Len() > prefetch.KeysFittingCPUCache || g.keys.HasCompressedKeys()
+	fitting := prefetch.KeysFittingCPUCache
+	if g.prefetchesEarly {
+		fitting /= 4
+	}
+	return g.keys.Len() > fitting || g.keys.HasCompressedKeys()
 }
 
 // prefetch loads the windows, timers and state cells of the given keys into the CPU caches.

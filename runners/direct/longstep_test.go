@@ -61,7 +61,8 @@ func TestCheckpointsAndAStopPassALongStep(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fs, b, stop := vfs.NewMem(), &book{}, make(chan struct{})
 				r := checkpointingRunner(fs)
-				r.Stop, r.Checkpoints.Timeout, r.Checkpoints.Memory = stop, 3*time.Second, 1<<17
+				r.Stop, r.Checkpoints.Timeout = stop, 3*time.Second
+				r.Checkpoints.Memory = 1 << 16 // a checkpoint waits for a window that has not spilled
 				time.AfterFunc(4500*time.Millisecond, func() { close(stop) })
 				report, err := r.Run(t.Context(), slowFinalFiringPipeline(keys, keep, b))
 				if !errors.Is(err, runners.ErrStopped) || report.Checkpoints.Taken < 3 || len(b.committed) < 4 || !isMidway(t, fs) {

@@ -181,7 +181,7 @@ func scaledTestSize(n int64) int64 {
 func minSpilledKeys() int64 { return min(1000, scaledTestSize(1600)) }
 
 // smallMemoryBudget is a memory budget that fits only a few hundred of a test's few thousand keys, even when they are compressed.
-var smallMemoryBudget = int64(1 << 16)
+var smallMemoryBudget = int64(1 << 15)
 
 func TestStateLargerThanItsMemory(t *testing.T) {
 	d := randomKeySource{n: scaledTestSize(20_000), keys: 4000}

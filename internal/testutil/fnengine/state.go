@@ -70,6 +70,10 @@ func (e *Engine) serveState(m *fnpb.StateRequest) *fnpb.StateResponse {
 		e.recordViolation("state request for unknown or completed bundle %q", m.GetInstructionId())
 		out.Error = "no such bundle"
 		return out
+	case e.workers[a.w.id] != a.w:
+		// The requests of a killed worker may arrive after another one has changed the state.
+		out.Error = "the bundle has been abandoned"
+		return out
 	case key == nil:
 		out.Error = fmt.Sprintf("unsupported state type %T", m.GetStateKey().GetType())
 		return out

@@ -84,6 +84,16 @@ type Input struct {
 // An InputSource is a source that describes its own inputs.
 type InputSource interface{ ScriptedInputs() []Input }
 
+// A MappedTable is a database table whose columns a connector maps to the fields of a struct.
+type MappedTable struct {
+	Name string
+	// CheckColumns returns the connector's error for a table that has only the named columns.
+	CheckColumns func(names []string) error
+}
+
+// A TableMapper is a source or sink that may have a [MappedTable]. It returns the zero value if it has none.
+type TableMapper interface{ ScriptedTable() MappedTable }
+
 // DescribeInput attaches a description to the source at or upstream of c.
 func DescribeInput(c *model.Collection, in Input) {
 	if c != nil { // otherwise construction has failed

@@ -38,6 +38,28 @@ func (d *database) scriptedOutput() (scripted.Output, error) {
 	return out, nil
 }
 
+// ScriptedTable implements [scripted.TableMapper].
+func (s *typedSink[T]) ScriptedTable() scripted.MappedTable {
+	u := s.database.upserter
+	if u == nil {
+		return scripted.MappedTable{}
+	}
+	return mappedTable(u.table, u.row)
+}
+
+// ScriptedTable implements [scripted.TableMapper].
+func (in sourceInput) ScriptedTable() scripted.MappedTable { return mappedTable(in.table, in.row) }
+
+func mappedTable(name string, row rowLayout) scripted.MappedTable {
+	if row.columns != nil { // a SQL table takes the listed columns itself
+		return scripted.MappedTable{}
+	}
+	return scripted.MappedTable{Name: name, CheckColumns: func(names []string) error {
+		_, err := new(relation).matchFields(row, names)
+		return err
+	}}
+}
+
 // ScriptedInputs implements [scripted.InputSource]. A test adds single rows, or all rows as one map.
 func (s *lookupSource[K, T]) ScriptedInputs() []scripted.Input {
 	return []scripted.Input{{

@@ -89,8 +89,11 @@ func RunJob(t testing.TB, build func(*model.Pipeline) error, script func(*Job), 
 // StartAt sets the clock of [RunJob] at the first step. The default is 2025-01-01 00:00 UTC.
 func StartAt(at time.Time) Option { return func(o *options) { o.start = at } }
 
-// ServerColumns gives [RunJob] the columns of a SQL table that takes them from its server. They are written as in CREATE
-// TABLE, such as "id bigint PRIMARY KEY, name text".
+// ServerColumns gives [RunJob] the columns that a table has on its server. They are written as in CREATE TABLE, such as
+// "id bigint PRIMARY KEY, name text".
+//
+// A SQL table that declares no columns takes these. If package sqlio reads or writes a table of that name, the job fails
+// at its start unless each field of the row type has a column. Types and constraints are not checked.
 func ServerColumns(table, columns string) Option {
 	return func(o *options) {
 		if o.serverColumns == nil {

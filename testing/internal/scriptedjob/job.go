@@ -32,7 +32,7 @@ type Version struct {
 	Build   func(*model.Pipeline) error
 	Sources []SourceDeclaration
 	Sinks   []SinkDeclaration
-	// ServerColumns is that of [resolved.StoredJob].
+	// ServerColumns is that of [resolved.StoredJob]. It also applies to the tables of Go connectors.
 	ServerColumns map[string]string
 	// ReadsBoundedSources allows any bounded source that is not replaced.
 	ReadsBoundedSources bool
@@ -174,8 +174,10 @@ func (j *Job) Build(v Version) (*model.Pipeline, error) {
 		Log:           j.config.Log,
 	})
 	defer withdraw()
-	err := v.Build(p)
-	return p, errors.Join(err, p.Err())
+	if err := errors.Join(v.Build(p), p.Err()); err != nil {
+		return p, err
+	}
+	return p, checkServerColumns(p, v.ServerColumns)
 }
 
 // A Step is an event in the life of a job.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"time"
 
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/model"
@@ -107,6 +108,11 @@ func (s *lookupSource[K, T]) applyChanges(_ context.Context, changes []scripted.
 
 // loadScripted is like loadRows, for a table that a test has replaced.
 func (s *lookupSource[K, T]) loadScripted(ctx context.Context, fetch scripted.Fetch) (map[K]T, error) {
+	// The results would be right, so no assertion could show the load on the database.
+	if every := s.opts.Every; 0 < every && every < time.Millisecond {
+		return nil, fmt.Errorf("sqlio: %v: the lookup would query its table continuously, every %v; give the interval a unit, as in 5 * time.Minute", s.sourceInput, every)
+	}
+
 	fetched, err := fetch(ctx)
 	if err != nil {
 		return nil, err

@@ -28,6 +28,7 @@ type Fee struct {
 type feeJob struct {
 	unordered, countsOrders, cachesFees bool
 	maxRows                             int
+	every                               time.Duration
 }
 
 func (f feeJob) build(p *model.Pipeline) error {
@@ -38,7 +39,7 @@ func (f feeJob) build(p *model.Pipeline) error {
 	}, model.Name("orders"))
 
 	db, err := sql.Open("pgx", "postgres://localhost:1")
-	fees := sqlio.Lookup(p, db, func(f Fee) string { return f.Shop }, sqlio.LookupOptions{Table: "fees", MaxRows: f.maxRows})
+	fees := sqlio.Lookup(p, db, func(f Fee) string { return f.Shop }, sqlio.LookupOptions{Table: "fees", MaxRows: f.maxRows, Every: f.every})
 	count := int64(0)
 	var cache sync.Map
 	amounts := transforms.MapWith(orders, fees, func(o Order, fees map[string]Fee) amount {
@@ -99,6 +100,7 @@ func TestALookupTakesAllRowsAsAMap(t *testing.T) {
 	test(t, feeJob{})
 	wantFailure(t, func(t testing.TB) { test(t, feeJob{unordered: true}) }, "timeouts: the results differ")
 	wantFailure(t, func(t testing.TB) { test(t, feeJob{maxRows: 1}) }, "more than 1 rows; raise MaxRows")
+	wantFailure(t, func(t testing.TB) { test(t, feeJob{every: 5}) }, "table fees", "every 5ns; give the interval a unit")
 }
 
 func TestALookupIsLoadedAgainAfterARestart(t *testing.T) {

@@ -103,9 +103,9 @@ func (c *csvFormat) input() records.Input[records.CSV] {
 
 func (c *csvFormat) files() *filesource.Files { return c.input().Files }
 
-// scan passes up to the given number of records of a file to the function, and returns the header. It skips malformed
-// records, which the job reports, and returns their number.
-func (c *csvFormat) scan(ctx context.Context, f filesource.File, rows int, each func(cells [][]byte, in *filesource.Input)) (header []string, malformed int, err error) {
+// scan passes up to the given number of records of a file to the function, until that returns false, and returns the
+// header. It skips malformed records, which the job reports, and returns their number.
+func (c *csvFormat) scan(ctx context.Context, f filesource.File, rows int, each func(cells [][]byte, in *filesource.Input) bool) (header []string, malformed int, err error) {
 	// A line of totals is not evidence of the dialect or the types, unless it is a row.
 	sampled := *c
 	sampled.options.SkipTotals = !c.options.KeepTotals
@@ -130,10 +130,8 @@ func (c *csvFormat) scan(ctx context.Context, f filesource.File, rows int, each 
 			isFirst = false
 			if _, bad := err.(*csvio.RowError); bad {
 				malformed++
-			} else if err != nil {
+			} else if err != nil || !each(cells[:len(header)], in) {
 				break
-			} else {
-				each(cells[:len(header)], in)
 			}
 		}
 		return nil
@@ -169,12 +167,13 @@ func (c *csvFormat) sample(ctx context.Context, f filesource.File, rows int, s *
 	var columns []guess
 	joined := false
 	guessesQuotes := c.guessesQuotes()
-	header, _, err := c.scan(ctx, f, rows, func(cells [][]byte, in *filesource.Input) {
+	header, _, err := c.scan(ctx, f, rows, func(cells [][]byte, in *filesource.Input) bool {
 		joined = joined || guessesQuotes && joinsRows(in.Raw(), len(cells))
 		columns = append(columns, make([]guess, len(cells)-len(columns))...)
 		for i, cell := range cells {
 			columns[i].addCell(value.View(cell), c.readsMarkers)
 		}
+		return true
 	})
 
 	// Other files, or lines that are written later, may need their quotes. Reading fails at joined rows in that case.

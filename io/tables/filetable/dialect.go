@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -20,28 +22,49 @@ const (
 	dialectRows = 200
 	// titleRows is the number of lines after the first among which a later header is sought.
 	titleRows = 20
+	// maxHeadCellBytes is the length from which a head abbreviates a text.
+	maxHeadCellBytes = 256
+	// maxHeadBytes ends a head early if its records have thousands of cells, but not before it has minHeadRows.
+	maxHeadBytes = 16 << 20
+	minHeadRows  = 3
 )
 
 // A head holds the first records of a file.
 type head struct {
 	first      []string
-	rows       [][]string // the well-formed records after the first
+	rows       [][]string // the well-formed records after the first, with abbreviated cells
 	secondLine int        // the line number of the first of the rows
 	malformed  int
 }
 
 func (c *csvFormat) readHead(ctx context.Context, f filesource.File) (h head, err error) {
-	h.first, h.malformed, err = c.scan(ctx, f, dialectRows, func(cells [][]byte, in *filesource.Input) {
+	size := 0
+	h.first, h.malformed, err = c.scan(ctx, f, dialectRows, func(cells [][]byte, in *filesource.Input) bool {
 		row := make([]string, len(cells))
 		for i, cell := range cells {
-			row[i] = string(cell)
+			row[i] = abbreviate(value.View(cell))
+			size += len(row[i]) + int(unsafe.Sizeof(row[i]))
 		}
 		h.rows = append(h.rows, row)
 		if len(h.rows) == 1 {
 			h.secondLine, _ = in.LineNumber() // reading reports the error
 		}
+		return size < maxHeadBytes || len(h.rows) < minHeadRows
 	})
 	return h, err
+}
+
+// abbreviate returns a copy of a cell, and shortens a long text. The rules of this file judge the result like the cell: it
+// is text with the same start, it is an address if the cell is one, and a checksum tells it from other texts.
+func abbreviate(cell string) string {
+	if len(cell) < maxHeadCellBytes || kindForHeader(cell) != value.Text {
+		return strings.Clone(cell)
+	}
+	addressMark := ""
+	if isAddress(cell) {
+		addressMark = "://"
+	}
+	return fmt.Sprintf("%s…%x%s", cell[:maxHeadCellBytes], crc32.ChecksumIEEE([]byte(cell)), addressMark)
 }
 
 // columns returns the kinds of the rows from the given index on.
@@ -332,7 +355,8 @@ func (h head) mayLackHeader(isNamedCSV bool) bool {
 		return true
 	}
 	for i, cell := range h.first {
-		resembles := func(row []string) bool { return row[i] == cell || isAddress(cell) && isAddress(row[i]) }
+		short := abbreviate(cell)
+		resembles := func(row []string) bool { return row[i] == short || isAddress(cell) && isAddress(row[i]) }
 		if cell != "" && slices.ContainsFunc(h.rows, resembles) {
 			return true
 		}
@@ -388,13 +412,14 @@ func (c *csvFormat) fitsWithoutQuotes(ctx context.Context, f filesource.File, ro
 	plain := *c
 	plain.quotesAreText = true
 	fits := true
-	names, malformed, err := plain.scan(ctx, f, rows, func(cells [][]byte, _ *filesource.Input) {
+	names, malformed, err := plain.scan(ctx, f, rows, func(cells [][]byte, _ *filesource.Input) bool {
 		for i, cell := range cells {
 			widened := guess{kind: columns[i].kind}
 			widened.add(kindOfText(value.View(cell)))
 			enclosed := len(cell) > 1 && cell[0] == '"' && cell[len(cell)-1] == '"'
 			fits = fits && widened.kind == columns[i].kind && !enclosed
 		}
+		return fits
 	})
 	return fits && malformed == 0 && err == nil && slices.Equal(names, header)
 }

@@ -45,7 +45,7 @@ func (r *overReader) read(shard int) {
 		}
 
 		// A long partition is evaluated in pieces, which must not separate peers.
-		if !needsAll && len(r.rows) >= vector.BatchLen && r.evaluator.Peers(r.rows[len(r.rows)-1], row) != 0 {
+		if !needsAll && r.hasFullPiece() && r.evaluator.Peers(r.rows[len(r.rows)-1], row) != 0 {
 			r.evaluate()
 		}
 		r.add(row)
@@ -54,14 +54,22 @@ func (r *overReader) read(shard int) {
 	r.out.flush()
 }
 
+// hasFullPiece reports whether rows has enough for one call of the evaluator.
+func (r *overReader) hasFullPiece() bool {
+	return len(r.rows) >= vector.BatchLen || r.bytes >= maxBufferedBytes
+}
+
 func (r *overReader) add(row value.Row) {
 	if r.overflow != nil {
 		r.overflow.Add(string(row))
 		return
 	}
+
+	// The row that fills a piece must not overflow, because the next row may end that piece.
+	wasFull := r.hasFullPiece()
 	r.rows = append(r.rows, row)
 	r.bytes += int64(len(row))
-	if len(r.rows) <= vector.BatchLen || r.bytes <= r.memory.WorkingBytes() {
+	if !wasFull || r.bytes <= r.memory.WorkingBytes() {
 		return
 	}
 	r.overflow = spill.NewRows(r.memory, r.evaluator.Positions())
@@ -72,6 +80,7 @@ func (r *overReader) add(row value.Row) {
 }
 
 func (r *overReader) clearRows() {
+	clear(r.rows)
 	r.rows = r.rows[:0]
 	r.bytes = 0
 }

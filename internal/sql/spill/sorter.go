@@ -23,6 +23,8 @@ type Sorter struct {
 	writers []*SortWriter
 	finish  sync.Once
 	runs    [][]list // by shard
+	// longest is the size of the longest record in the runs.
+	longest int
 }
 
 // NewSorter returns an empty sorter. If limit is positive, it may drop all but that many first records of each group.
@@ -138,7 +140,9 @@ func (w *SortWriter) storeRun() {
 	s := w.sorter
 	shard := &w.shards[0]
 	group := ""
+	longest := 0
 	for i, e := range w.entries {
+		longest = max(longest, int(e.size))
 		if i%prefetchLen == 0 {
 			w.prefetch(w.entries[i:])
 		}
@@ -157,6 +161,7 @@ func (w *SortWriter) storeRun() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.longest = max(s.longest, longest)
 	for i := range w.shards {
 		s.runs[i] = append(s.runs[i], w.shards[i].list)
 		w.shards[i].list = list{}
@@ -182,8 +187,9 @@ func (s *Sorter) Sorted(shard int) iter.Seq[Record] {
 		runs := s.runs[shard]
 		s.runs[shard] = nil
 
-		// A merge holds a chunk of each run, so too many runs are first merged into longer ones.
-		width := int(max(s.memory.budget/16/chunkBytes, minMergeWidth))
+		// A merge holds a chunk of each run, so too many runs are first merged into longer ones. A long record is a chunk.
+		largestChunk := int64(max(chunkBytes, s.longest))
+		width := int(max(s.memory.budget/16/largestChunk, minMergeWidth))
 		for len(runs) > width {
 			var longer listWriter
 			count := min(width, len(runs)-width+1)

@@ -154,3 +154,33 @@ func TestRowsCanBeReadAtSeveralPositions(t *testing.T) {
 		}
 	}
 }
+
+func TestFewLongRowsAreLoadedAtOnce(t *testing.T) {
+	m := NewMemory(1 << 20)
+	defer m.Close()
+	lengthOf := func(i int64) int {
+		if i/700%2 == 1 && i%7 == 0 {
+			return 100_000 + int(i)
+		}
+		return int(i % 100)
+	}
+	rows := NewRows(m, 1)
+	for i := range int64(3000) {
+		rows.Add(strings.Repeat("x", lengthOf(i)))
+	}
+
+	for i := range rows.Len() {
+		if got := len(rows.At(i)); got != lengthOf(i) {
+			t.Fatalf("row %d has %d bytes, want %d", i, got, lengthOf(i))
+		}
+		loaded := 0
+		for _, number := range rows.loaded {
+			for _, row := range rows.pages[number].rows {
+				loaded += len(row)
+			}
+		}
+		if loaded > 1<<20 {
+			t.Fatalf("at row %d, %d bytes are loaded", i, loaded)
+		}
+	}
+}

@@ -98,3 +98,19 @@ func TestReadingContinuesAfterASkippedOverlongLine(t *testing.T) {
 		expect(t, table+"SELECT count(*), sum(a) FROM t", "count,sum / 600000,600000000")
 	}
 }
+
+func TestWindowFunctionsOfLongRowsSpanPiecesAndPages(t *testing.T) {
+	var csv strings.Builder
+	csv.WriteString("id,s\n")
+	for id := range 100 {
+		fmt.Fprintf(&csv, "%d,%s\n", id, strings.Repeat("x", 100_000+id))
+	}
+	inDirectory(t, files{"a.csv": csv.String()})
+	for call, sum := range map[string]string{
+		"length(s) - length(lag(s) OVER (ORDER BY id))":  "99",
+		"length(lead(s) OVER (ORDER BY id)) - length(s)": "99",
+		"count(s) OVER (ORDER BY id / 50)":               "7500",
+	} {
+		expect(t, "SELECT sum(n) FROM (SELECT "+call+" AS n FROM 'a.csv') t", "sum / "+sum)
+	}
+}

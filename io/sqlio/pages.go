@@ -16,7 +16,11 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-const defaultPageRows = 5000
+const (
+	defaultPageRows = 5000
+	// maxPageBytes is the size of texts and byte strings at which a page ends early.
+	maxPageBytes = 16 << 20
+)
 
 // A position is the unread key range (After, Through] of a split. It is stored as JSON.
 type position struct {
@@ -35,12 +39,47 @@ func (p position) toSplit(id string, size int64) source.Split {
 	return source.Split{ID: id, Position: encoded, Size: size}
 }
 
+// A pageSize limits the rows and the bytes of the pages of one reader.
+type pageSize struct {
+	maxRows, maxBytes int
+	// nextRows is the LIMIT of the next query.
+	nextRows int
+}
+
+func newPageSize(maxRows, maxBytes int) pageSize {
+	return pageSize{maxRows: maxRows, maxBytes: maxBytes, nextRows: maxRows}
+}
+
+// adapt chooses the next LIMIT after a page of the given size. Drivers receive and discard the rest of a result that ends
+// early, so the LIMIT aims at half of maxBytes, and at most doubles.
+func (s *pageSize) adapt(rows, bytes int) {
+	if rows == 0 {
+		return
+	}
+	fitting := s.maxBytes / 2 / max(bytes/rows, 1)
+	growth := min(s.nextRows, s.maxRows-s.nextRows)
+	s.nextRows = max(1, min(fitting, s.nextRows+growth))
+}
+
+// A byteCounter is a scan destination that adds up the lengths of values.
+type byteCounter struct{ bytes int }
+
+func (c *byteCounter) Scan(value any) error {
+	switch v := value.(type) {
+	case string:
+		c.bytes += len(v)
+	case []byte:
+		c.bytes += len(v)
+	}
+	return nil
+}
+
 // A pageReader reads a key range with one query per page.
 type pageReader struct {
 	input     sourceInput
 	paginator *keysetPaginator
 	id        string
-	pageRows  int
+	pageSize  pageSize
 	position
 	progress source.Progress
 
@@ -53,7 +92,7 @@ type pageReader struct {
 }
 
 func (r *pageReader) open(ctx context.Context, in sourceInput, newRow func() rowvar.Variable, order []string, pageRows int, s source.Split) error {
-	*r = pageReader{input: in, newRow: newRow, id: s.ID, pageRows: cmp.Or(pageRows, defaultPageRows)}
+	*r = pageReader{input: in, newRow: newRow, id: s.ID, pageSize: newPageSize(cmp.Or(pageRows, defaultPageRows), maxPageBytes)}
 	return in.run(ctx, func(ctx context.Context) (err error) {
 		if r.paginator, err = in.newPaginator(ctx, order); err != nil {
 			return err
@@ -115,17 +154,23 @@ func (r *pageReader) fetchPage(ctx context.Context) error {
 	if err := k.checkBounds(ctx, r.After, through); err != nil {
 		return err
 	}
-	rows, err := r.query(ctx, r.After, through, fmt.Sprint(" LIMIT ", r.pageRows))
+	rows, err := r.query(ctx, r.After, through, fmt.Sprint(" LIMIT ", r.pageSize.nextRows))
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	at := make(cursor, len(k.orderColumnsSQL))
 	destinations := append(k.scanDestinations(row.Pointer), at.scanDestinations()...)
+	var size byteCounter
+	counters := slices.Repeat([]any{&size}, len(destinations))
+	clear(r.rows) // a shorter page would not overwrite all rows
 	r.rows, r.cursors, r.digests, r.nextRowIndex = r.rows[:0], r.cursors[:0], r.digests[:0], 0
-	for rows.Next() {
+	for size.bytes < r.pageSize.maxBytes && rows.Next() {
 		if err := rows.Scan(destinations...); err != nil {
 			return scanError(err)
+		}
+		if err := rows.Scan(counters...); err != nil {
+			return err
 		}
 		if err := k.checkCursorStorable(at); err != nil {
 			return err
@@ -141,7 +186,8 @@ func (r *pageReader) fetchPage(ctx context.Context) error {
 			r.digests = append(r.digests, digester.Digest)
 		}
 	}
-	r.isLastPage = len(r.rows) < r.pageRows
+	r.isLastPage = len(r.rows) < r.pageSize.nextRows && size.bytes < r.pageSize.maxBytes
+	r.pageSize.adapt(len(r.rows), size.bytes)
 	return rows.Err()
 }
 

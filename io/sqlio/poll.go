@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -39,7 +40,7 @@ type PollOptions struct {
 	AssumeShortTransactions bool
 	// SkipNulls declares that a row is not wanted while its Column is NULL. Otherwise such a row is an error.
 	SkipNulls bool
-	// PageRows is the maximum number of rows per query; 0 means 5000.
+	// PageRows is the maximum number of rows per query; 0 means 5000. A page also ends at 16 MiB.
 	PageRows int
 }
 
@@ -210,7 +211,8 @@ func (r *poller) poll(ctx context.Context) error {
 
 // appendRange appends the first rows of (after, through] without moving the reader.
 func (r *poller) appendRange(ctx context.Context, rows []seenRow, after, through cursor, limit int) ([]seenRow, error) {
-	page := pageReader{input: r.input, newRow: r.newRow, paginator: r.paginator, pageRows: limit, position: position{After: after, Through: through}}
+	size := newPageSize(limit, math.MaxInt) // the callers take a short page for the whole range
+	page := pageReader{input: r.input, newRow: r.newRow, paginator: r.paginator, pageSize: size, position: position{After: after, Through: through}}
 	err := page.fetchPage(ctx)
 	for i, row := range page.rows {
 		rows = append(rows, seenRow{row, page.cursors[i*len(through):][:len(through)]})

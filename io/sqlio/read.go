@@ -30,7 +30,7 @@ type ReadOptions struct {
 	// In MySQL, the columns cannot be ENUM, SET, BIT or FLOAT. In PostgreSQL, dates, times, floats and citext are valid
 	// under any session settings.
 	Key []string
-	// PageRows is the maximum number of rows per query; 0 means 5000.
+	// PageRows is the maximum number of rows per query; 0 means 5000. A page also ends at 16 MiB.
 	PageRows int
 	// AssumeStatic declares that the rows do not change during the read. The source then needs no snapshot, and reads ranges
 	// of Key in parallel. If rows do change, each row that keeps its key is emitted once, as it is when its page is read.

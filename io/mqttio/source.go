@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/internal/broker"
+	"github.com/millrace/millrace/io/internal/readahead"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
 )
@@ -118,6 +119,7 @@ func (o Options) consumeIntoInbox(ctx context.Context, in *subscriber) error {
 func (o Options) runSession(ctx context.Context, in *subscriber, connected func()) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	received := make(chan mqtt.Message, broker.BatchSize)
+	budget := readahead.NewBudget()
 	deliveries := &deliveryLog{filters: o.Topics, unconfirmed: in.movedFilters(o)}
 	// Use the client's default handler, not a per-subscription one, because the broker sends the session's queued
 	// messages before the client has subscribed again.
@@ -128,6 +130,9 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 		}).
 		SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) {
 			deliveries.record(m.Topic())
+			if !budget.Acquire(ctx, len(m.Payload())) {
+				return
+			}
 			select {
 			case received <- m:
 			case <-ctx.Done():
@@ -177,6 +182,7 @@ func (o Options) runSession(ctx context.Context, in *subscriber, connected func(
 	err := broker.StoreInBatches(ctx, received, func(batch []mqtt.Message) error {
 		messages = messages[:0]
 		for _, m := range batch {
+			budget.Release(len(m.Payload()))
 			if m.Retained() {
 				if retained++; retained == manyRetained {
 					warncode.MessagesAtRisk.Report(ctx, o.ClientID, "retained").Warn("a subscription replayed many retained messages; if they filled the MQTT broker's queue, live messages were lost; "+

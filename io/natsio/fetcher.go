@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millrace/millrace/io/internal/broker"
+	"github.com/millrace/millrace/io/internal/readahead"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -32,6 +33,14 @@ type delivery struct {
 	filteredGap   bool // a mirror's filter explains the missing sequence numbers before this delivery
 }
 
+// size returns the bytes that d takes from the fetcher's budget.
+func (d delivery) size() int {
+	if d.msg == nil {
+		return 0
+	}
+	return d.msg.Size()
+}
+
 // A fetcher receives messages in the background, through an ephemeral consumer without acknowledgements. After any
 // failure it reconnects, verifies the stream and creates a new consumer. The client's ordered consumer does not
 // suffice, because it resumes in a recreated stream without notice.
@@ -39,7 +48,8 @@ type fetcher struct {
 	stream     *stream
 	ctx        context.Context
 	cancel     context.CancelFunc
-	deliveries chan delivery // closed when err is set
+	deliveries chan delivery     // closed when err is set
+	budget     *readahead.Budget // of deliveries
 	err        error
 
 	lastStreamSequence  atomic.Uint64             // the stream's last sequence number
@@ -58,7 +68,7 @@ type fetcher struct {
 
 // startFetcher starts receiving messages after the given position. It returns once the first JetStream consumer exists.
 func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error) {
-	f := &fetcher{stream: s, deliveredPosition: at, deliveries: make(chan delivery, prefetchMessages)}
+	f := &fetcher{stream: s, deliveredPosition: at, deliveries: make(chan delivery, prefetchMessages), budget: readahead.NewBudget()}
 	f.ctx, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	started := make(chan error, 1)
 	go func() {
@@ -73,7 +83,7 @@ func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error)
 				once.Do(func() { connected(); started <- nil })
 			})
 			// A session that delivers none of the waiting messages is a failed attempt, unless the reader is backpressured.
-			if established && (caughtUp || f.deliveredPosition.lastReadSequence > from || len(f.deliveries) == prefetchMessages) {
+			if established && (caughtUp || f.deliveredPosition.lastReadSequence > from || f.isBackpressured()) {
 				connected()
 			} else if established {
 				err = fmt.Errorf("no message after sequence number %d was delivered: %w; check the server's log, and the permission to use CONSUMER.MSG.NEXT", from, err)
@@ -88,6 +98,10 @@ func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error)
 		return nil, err
 	}
 	return f, nil
+}
+
+func (f *fetcher) isBackpressured() bool {
+	return len(f.deliveries) == prefetchMessages || f.budget.IsFull()
 }
 
 func (f *fetcher) close() {
@@ -176,12 +190,16 @@ func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 	// only if the mirror now starts after the position.
 	read := f.deliveredPosition.lastReadSequence
 	d.filteredGap = f.filteredMirror.Load() && (read == 0 || f.firstStreamSequence.Load() <= read+1)
+	if !f.budget.Acquire(ctx, d.size()) {
+		return
+	}
 	select {
 	case f.deliveries <- d:
 	default:
 		select {
 		case f.deliveries <- d:
 		case <-ctx.Done():
+			f.budget.Release(d.size())
 			return
 		}
 	}

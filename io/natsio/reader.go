@@ -88,6 +88,7 @@ func (r *reader) nextDelivery(ctx context.Context, wait bool) (d delivery, ok bo
 	if !open {
 		r.err = f.err
 	}
+	f.budget.Release(d.size())
 	return d, open
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/internal/broker"
+	"github.com/millrace/millrace/io/internal/readahead"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
 )
@@ -93,9 +94,10 @@ func (s *subscription) runSession(ctx context.Context, in *inbox.Inbox, connecte
 	defer shutDown(s.url, sub.Shutdown)
 	ctx, fail := context.WithCancelCause(ctx)
 	received := make(chan *pubsub.Message, broker.BatchSize)
+	budget := readahead.NewBudget()
 	go func() {
 		defer close(received)
-		fail(s.receive(ctx, sub, in, received))
+		fail(s.receive(ctx, sub, in, received, budget))
 	}()
 	defer func() {
 		fail(nil)
@@ -111,6 +113,7 @@ func (s *subscription) runSession(ctx context.Context, in *inbox.Inbox, connecte
 		}
 		messages = messages[:0]
 		for _, m := range batch {
+			budget.Release(len(m.Body))
 			next := message.Message{Topic: topic, Key: m.Metadata[KeyAttribute], Data: m.Body, Attributes: m.Metadata}
 			if s.messageID != nil {
 				next.ID = s.messageID(m)
@@ -139,8 +142,15 @@ func (s *subscription) runSession(ctx context.Context, in *inbox.Inbox, connecte
 }
 
 // receive passes on messages until an error occurs, and tells the inbox whether the subscription is connected.
-func (s *subscription) receive(ctx context.Context, sub *pubsub.Subscription, in *inbox.Inbox, received chan<- *pubsub.Message) error {
+func (s *subscription) receive(ctx context.Context, sub *pubsub.Subscription, in *inbox.Inbox, received chan<- *pubsub.Message, budget *readahead.Budget) error {
 	defer broker.SetConnected(in, false)
+	enqueue := func(m *pubsub.Message) {
+		if budget.Acquire(ctx, len(m.Body)) {
+			received <- m
+		} else {
+			requestRedelivery(m)
+		}
+	}
 
 	// Most drivers open a subscription without contacting the service, so that alone does not end an outage.
 	if s.hasFailed.Load() {
@@ -148,7 +158,7 @@ func (s *subscription) receive(ctx context.Context, sub *pubsub.Subscription, in
 		defer cancel()
 		m, err := sub.Receive(probeCtx)
 		if err == nil {
-			received <- m
+			enqueue(m)
 		} else if probeCtx.Err() == nil || ctx.Err() != nil {
 			return err
 		}
@@ -159,7 +169,7 @@ func (s *subscription) receive(ctx context.Context, sub *pubsub.Subscription, in
 		if err != nil {
 			return err
 		}
-		received <- m
+		enqueue(m)
 	}
 }
 

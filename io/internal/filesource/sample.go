@@ -14,8 +14,11 @@ import (
 // sampleWait limits the wait for further lines of standard input, which may be a slow stream.
 const sampleWait = 200 * time.Millisecond
 
+// maxSampleBytes ends a sample of standard input early, because it stays in memory until the source reads it.
+const maxSampleBytes = 32 << 20
+
 // Sample returns the files that match now. For standard input, it returns a file with about the given number of lines,
-// or with those that arrive promptly; 0 waits for the end. The source still reads those lines.
+// or with those that arrive promptly and fit in maxSampleBytes; 0 waits for the end. The source still reads those lines.
 func Sample(ctx context.Context, s *Files, lines int) ([]File, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -73,7 +76,11 @@ func (s *stdinSample) first(lines, maxLineBytes int) []byte {
 		if lines != 0 && len(s.data)-s.lastLineStart-maxLineEndBytes > maxLineBytes {
 			return s.data
 		}
-		if hasRow := s.lines > 1 || s.lines == 1 && s.data[0] == '{'; hasRow && lines > 0 && timeout == nil { // a first line may be a header
+		hasRow := s.lines > 1 || s.lines == 1 && s.data[0] == '{' // a first line may be a header
+		if hasRow && lines > 0 && s.lastLineStart >= maxSampleBytes {
+			break
+		}
+		if hasRow && lines > 0 && timeout == nil {
 			timeout = time.After(sampleWait)
 		}
 		if s.pending == nil {
@@ -112,6 +119,9 @@ func (s *stdinSample) Read(b []byte) (int, error) {
 	switch n := copy(b, s.data); {
 	case n > 0:
 		s.data = s.data[n:]
+		if len(s.data) == 0 {
+			s.data = nil // an empty slice would keep the whole sample
+		}
 		return n, nil
 	case s.err != nil:
 		return 0, s.err

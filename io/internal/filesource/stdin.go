@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/readahead"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -130,14 +131,21 @@ func (stdinHead) Close() error                  { return nil }
 // A stdinReader is the [source.Reader] of standard input.
 type stdinReader[T any] struct {
 	stdinReaderCore
-	queue   chan T // closed after err is set
-	element T      // reused, because emit takes its address
+	queue   chan stdinElement[T] // closed after err is set
+	element stdinElement[T]      // reused, because emit takes its address
+}
+
+// A stdinElement is a decoded element and the size of its input.
+type stdinElement[T any] struct {
+	value T
+	bytes int
 }
 
 // stdinReaderCore is the non-generic core of a stdinReader.
 type stdinReaderCore struct {
 	err          error // io.EOF at the end of the input
 	decodedBytes atomic.Int64
+	budget       *readahead.Budget // of the queue
 	cancel       context.CancelFunc
 }
 
@@ -146,17 +154,24 @@ func openStdinReader[T any](ctx context.Context, s *Source[T], split source.Spli
 	if string(split.Position) != stdinDescription() || claimedStdin.Swap(stdin) == stdin {
 		return nil, fmt.Errorf("%s: %w", s.Files.Name, errStdinConsumed)
 	}
-	r := &stdinReader[T]{queue: make(chan T, stdinQueueLen)}
+	r := &stdinReader[T]{queue: make(chan stdinElement[T], stdinQueueLen)}
+	r.budget = readahead.NewBudget()
 	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	emit := func(v *T, _ model.Timestamp) {
-		select {
-		case r.queue <- *v:
-		case <-ctx.Done():
-		}
-	}
 	go func() {
 		defer close(r.queue)
 		r.err = r.decodeAll(ctx, s.Files, withSample(stdin), func(in *Input) (func() error, error) {
+			queuedOffset := in.Offset()
+			emit := func(v *T, _ model.Timestamp) {
+				e := stdinElement[T]{value: *v, bytes: int(in.Offset() - queuedOffset)}
+				queuedOffset = in.Offset()
+				if !r.budget.Acquire(ctx, e.bytes) {
+					return
+				}
+				select {
+				case r.queue <- e:
+				case <-ctx.Done():
+				}
+			}
 			decode, _, err := openDecoders(ctx, s, in)
 			return func() error { return decode(1, emit) }, err
 		})
@@ -206,7 +221,8 @@ func (r *stdinReader[T]) Read(_ context.Context, max int, emit func(*T, model.Ti
 		}
 		switch {
 		case open:
-			emit(&r.element, model.NoTimestamp)
+			r.budget.Release(r.element.bytes)
+			emit(&r.element.value, model.NoTimestamp)
 		case r.err == io.EOF:
 			return source.Status{Done: true}, nil
 		default:

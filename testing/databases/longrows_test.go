@@ -35,7 +35,7 @@ func TestAPageOfLongRowsEndsEarly(t *testing.T) {
 			}
 			db.exec(t, fmt.Sprintf("INSERT INTO documents VALUES (%d, '%s')", id, body))
 		}
-		src := sqlio.Source[document](db.DB, sqlio.ReadOptions{Table: "documents"})
+		src := sqlio.Source[document](db.DB, sqlio.ReadOptions{Table: "documents", Key: []string{"id"}})
 		splits, err := src.Splits(t.Context(), 1)
 		check(t, err)
 		r, err := src.Open(t.Context(), splits[0])

@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/state/msglog/locallog"
 	"github.com/millrace/millrace/io/internal/readahead"
-	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -42,7 +41,7 @@ func (l slowLog) Append(_ context.Context, entries []msglog.Entry) error {
 }
 
 // Check fails unless src stores all [Bodies] in batches that fit a [readahead.Budget].
-func Check(t *testing.T, src source.Source[message.Message]) {
+func Check[M any](t *testing.T, src source.Source[M]) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -27,7 +27,7 @@ func newNetWriter(w *shardWriter, spec *WriteSpec, element reflect.Type) *netWri
 	newBuffer := plan.NetChangesOf(w.op.Node)
 	input := w.op.Node.Inputs[0]
 	neverCommits := w.shard.Owner == "" && (input.Unbounded || w.op.Config().Stage.EndsWithJob())
-	if newBuffer == nil || input.Windowing.TakenBack == nil || neverCommits {
+	if newBuffer == nil || plan.OnlyInserts(input) || neverCommits {
 		return nil
 	}
 	elements, err := coder.ForType(element)

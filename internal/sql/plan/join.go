@@ -174,6 +174,9 @@ func (j *joinBuilder) regular(match func(key, left, right value.Row) bool) model
 	if j.isPaged() {
 		n := checked(pairs).Collection().Producer
 		pagedjoin.Install(n, pagedjoin.Spec{Kind: j.Kind, Match: match, Absent: [2]value.Row{j.absentLeft, j.absentRight}})
+		if j.Kind == logical.InnerJoin || j.Kind == logical.SemiJoin {
+			stages.Annotate(n, stages.Monotone{})
+		}
 		j.Version.record(j.pipeline, n) // a view may have no statement that records it
 	}
 	return pairs

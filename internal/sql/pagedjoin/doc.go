@@ -3,7 +3,8 @@
 // The rows of a join key are divided into small pages by their hashes. A change of a row reads and writes the head of its key
 // and the row's own page, and reads the pages of the other side one at a time. Its cost and memory therefore do not depend
 // on the number of rows on its own side. Pages need only the point reads of a [backend.Table], and a page of narrow rows
-// takes less memory and fewer reads than an entry for each row would.
+// takes less memory and fewer reads than an entry for each row would. Until a side loses a row, it is a list instead, to which
+// a row is added without reading a page.
 //
 // A retraction must have the timestamp and pane of its result. A pair is emitted when the later of its rows arrives, so each
 // row records one pane, and a pair has the later of the two:

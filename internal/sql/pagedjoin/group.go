@@ -11,8 +11,8 @@ import (
 
 // A group is the rows of one join key. Its head is decoded between open and close.
 //
-// A side is a linear hash table: it gains one page at a time, by splitting the pages in turn, and loses one by the inverse.
-// A row's page follows from its hash and the number of pages, so the head needs no directory.
+// A side is a list (list.go) or a linear hash table. The latter gains one page at a time, by splitting the pages in turn, and
+// loses one by the inverse. A row's page follows from its hash and the number of pages, so the head needs no directory.
 type group struct {
 	joinpage.Head
 	*scratch
@@ -105,7 +105,7 @@ func (g *group) appendRows(dst []joinpage.Row, side, page int) []joinpage.Row {
 }
 
 func (g *group) readPage(side, page int) string {
-	if g.Sides[side].Pages == 1 {
+	if g.Sides[side].IsInline(page) {
 		return g.Sides[side].Inline
 	}
 	return g.store.read(g.hash, joinpage.KeyOfPage(g.key, side, page))
@@ -127,7 +127,7 @@ func (g *group) setRows(side, page int, rows []joinpage.Row) {
 
 // writePage replaces a page by g.encoded.
 func (g *group) writePage(side, page int) {
-	if g.Sides[side].Pages == 1 {
+	if g.Sides[side].IsInline(page) {
 		g.Sides[side].Inline = string(g.encoded)
 		return
 	}
@@ -167,6 +167,11 @@ func (g *group) find(side int, value string, copy int) (page, position int) {
 // remove removes the last copy of a value, and reports whether there was one.
 func (g *group) remove(side int, value string) (row joinpage.Row, found bool) {
 	g.storePending()
+	if g.Sides[side].IsList {
+		g.pendingSide = side
+		g.hashPending()
+	}
+
 	page, position := g.find(side, value, 0)
 	if position < 0 {
 		return row, false
@@ -219,7 +224,7 @@ func isFull(s *joinpage.Side) bool {
 
 // isSparse reports whether a side has about twice the pages that it needs.
 func isSparse(s *joinpage.Side) bool {
-	if s.Pages == 1 || s.Pages == 2 && s.Bytes > maxInlineBytes {
+	if s.IsList || s.Pages == 1 || s.Pages == 2 && s.Bytes > maxInlineBytes {
 		return false
 	}
 	return 2*s.Bytes <= (s.Pages-1)*pageBytes || 2*s.Rows <= s.Pages

@@ -28,12 +28,27 @@ func (g *group) storePending() {
 		return
 	}
 
-	// Pages are split first, so that the new rows need not move.
 	s := &g.Sides[g.pendingSide]
 	s.Rows += len(g.pending)
 	for i := range g.pending {
 		s.Bytes += g.pending[i].Size()
 	}
+
+	if g.keepsList(g.pendingSide) {
+		g.listPending()
+		return
+	}
+	g.hashPending()
+}
+
+// hashPending adds the pending rows to the pages of their hashes. A list becomes a hash table.
+func (g *group) hashPending() {
+	s := &g.Sides[g.pendingSide]
+	if s.IsList {
+		g.dissolveList()
+	}
+
+	// Pages are split first, so that the new rows need not move.
 	for isFull(s) && !g.store.hasFailed() {
 		g.split(g.pendingSide)
 		g.store.evictExcess()

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/joinpage"
@@ -19,6 +20,8 @@ type store struct {
 	values *backend.Slab[string]
 	// hashJoinKey is the hash by which the records are shuffled.
 	hashJoinKey func(*value.Row) uint64
+	// isAppendOnly is set for a side whose input has no retractions.
+	isAppendOnly [2]bool
 	// replayed is set during a replay, which reads entries into it, and not into the table.
 	replayed *backend.Slab[string]
 }
@@ -26,6 +29,9 @@ type store struct {
 func openStore(op *engine.Op) *store {
 	s := &store{op: op, values: backend.NewSlab[string](nil)}
 	s.hashJoinKey = engine.ExchangeOf(op.Node).Hash.(func(*value.Row) uint64)
+	for side, in := range op.Node.Inputs {
+		s.isAppendOnly[side] = plan.OnlyInserts(in)
+	}
 	declaration := op.DeclareState(joinpage.State, backend.PlainCodec(reflect.TypeFor[string]()))
 	declaration.Hash = func(key any) uint64 {
 		k := key.(*joinpage.Key)

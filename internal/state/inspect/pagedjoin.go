@@ -114,7 +114,7 @@ func decodeJoinKey(entries [][]byte) ([]Window, error) {
 
 	var values [2][]string
 	for i, side := range head.Sides {
-		rows, err := joinpage.AppendRows(nil, side.Inline+string(pages[i]))
+		rows, err := joinpage.AppendRows(nil, string(pages[i])+side.Inline)
 		if err != nil || len(rows) != side.Rows {
 			return nil, joinpage.ErrCorrupt
 		}

@@ -60,10 +60,19 @@ func CompareDeviations(a, b Deviation) int {
 type Side struct {
 	// Rows counts the rows, and Bytes is the sum of their [Row.Size].
 	Rows, Bytes int
-	// Pages is at least 1. A single page is Inline, and has no entry.
+	// Pages is at least 1. A single page is Inline and has no entry, and so is the last page of a list.
 	Pages  int
 	Inline string
+	// IsList is set if the rows are in the order of their arrival, and not placed by their hashes. Their copies then have no
+	// valid numbers.
+	IsList bool
 }
+
+// IsInline reports whether a page is part of the head.
+func (s *Side) IsInline(page int) bool { return s.Pages == 1 || s.IsList && page == s.Pages-1 }
+
+// listMark precedes the number of pages of a list. It is not a valid number of pages.
+const listMark = 0
 
 // A Row is an element of a page.
 type Row struct {
@@ -92,6 +101,9 @@ func (h *Head) Append(dst []byte) []byte {
 		side := &h.Sides[i]
 		dst = appendInt(dst, side.Rows)
 		dst = appendInt(dst, side.Bytes)
+		if side.IsList {
+			dst = appendInt(dst, listMark)
+		}
 		dst = appendInt(dst, side.Pages)
 		dst = appendString(dst, side.Inline)
 	}
@@ -109,7 +121,7 @@ func (h *Head) Decode(src string) error {
 	r := reader{src: src}
 	h.Latest = r.pane()
 	for i := range h.Sides {
-		h.Sides[i] = Side{Rows: r.int(), Bytes: r.int(), Pages: r.int(), Inline: r.string()}
+		h.Sides[i] = r.side()
 	}
 	h.Deviations = nil
 	for r.src != "" {
@@ -222,6 +234,16 @@ func (r *reader) take(n int) string {
 }
 
 func (r *reader) string() string { return r.take(r.int()) }
+
+func (r *reader) side() Side {
+	s := Side{Rows: r.int(), Bytes: r.int(), Pages: r.int()}
+	if s.Pages == listMark {
+		s.IsList = true
+		s.Pages = r.int()
+	}
+	s.Inline = r.string()
+	return s
+}
 
 func (r *reader) pane() Pane {
 	number := r.int()

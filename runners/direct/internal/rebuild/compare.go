@@ -2,7 +2,6 @@ package rebuild
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"reflect"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/upgrade/describe"
 )
 
@@ -83,26 +83,26 @@ func (r *Records) Compare(ctx context.Context, in *describe.Input, to mirror.Rea
 }
 
 // decodeLedger passes pointers to the rows of a tap's ledger to visit, in batches.
-func (r *Records) decodeLedger(tap *engine.Tap, visit func(rows []any) error) (err error) {
-	cursor := r.byTap[tap].ledger.open(r.store)
-	defer func() { err = errors.Join(err, cursor.close()) }()
+func (r *Records) decodeLedger(tap *engine.Tap, visit func(rows []any) error) error {
 	var rows []any
-	for cursor.next() {
+	err := r.store.ReadLedger(uint32(r.byTap[tap].ledger), func(stored checkpoint.LedgerRow) error {
 		row := reflect.New(tap.Coder.Type()).Interface()
-		_, encoded := engine.SplitRecord(cursor.record)
+		_, encoded := engine.SplitRecord(stored.Record)
 
-		// The row may alias its encoding, which the cursor reuses.
+		// The row may alias its encoding, which the reader reuses.
 		if _, err := tap.Coder.Decode(slices.Clone(encoded), row); err != nil {
 			return fmt.Errorf("decoding a row that the sink has received: %w", err)
 		}
 		rows = append(rows, row)
 		if len(rows) < rowsPerLookup {
-			continue
+			return nil
 		}
-		if err := visit(rows); err != nil {
-			return err
-		}
+		batch := rows
 		rows = nil
+		return visit(batch)
+	})
+	if err != nil {
+		return err
 	}
 	return visit(rows)
 }

@@ -124,6 +124,9 @@ const maxUpdateRows = 1024
 // sendDifferences sends the differences between a tap's ledger and the wanted one, as one atomic update per key. If the
 // deletions argument is true, it omits the keys that gain a row.
 func (c *corrector) sendDifferences(tap *engine.Tap, wanted ledger, deletions bool) (err error) {
+	if err := errors.Join(c.byTap[tap].ledger.mergeLog(c.store, c.maxBytes), wanted.mergeLog(c.store, c.maxBytes)); err != nil {
+		return err
+	}
 	have, want := c.byTap[tap].ledger.open(c.store), wanted.open(c.store)
 	defer func() {
 		if closing := errors.Join(have.close(), want.close()); closing != nil {
@@ -160,6 +163,9 @@ func (c *corrector) sendDifferences(tap *engine.Tap, wanted ledger, deletions bo
 // deleteSharedKeys retracts all rows of each key that has several. The deletion of one of them deletes the key at the
 // destination, so the row that remains must be sent again.
 func (c *corrector) deleteSharedKeys(tap *engine.Tap) (err error) {
+	if err := c.byTap[tap].ledger.mergeLog(c.store, c.maxBytes); err != nil {
+		return err
+	}
 	have := c.byTap[tap].ledger.open(c.store)
 	defer func() { err = cmp.Or(have.close(), err) }()
 	var rows []difference

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/upgrade"
 	"github.com/millrace/millrace/internal/upgrade/describe"
@@ -158,19 +159,29 @@ func hasOtherKeys(from Source, in *describe.Input, saved *upgrade.TableInput) (b
 		decode = migration.Decode
 	}
 
-	differs := false
+	errOtherKey := errors.New("the key differs")
+	err = l.scan(from, func(row checkpoint.LedgerRow) error {
+		if keepsKey(tap, row.Record, decode) {
+			return nil
+		}
+		return errOtherKey
+	})
+	if errors.Is(err, errOtherKey) {
+		return true, nil
+	}
+	return false, err
+}
+
+// scan is like [checkpoint.Store.ReadLedger], for state that may not be open in a store.
+func (l ledger) scan(from Source, visit func(checkpoint.LedgerRow) error) (err error) {
 	entries, failed := from.State.Scan(l.prefix(), (l + 1).prefix())
 	for key, value := range entries {
-		record, _, err := parseLedgerEntry(key, value)
+		err = checkpoint.VisitLedgerEntry(key, value, visit)
 		if err != nil {
-			return false, errors.Join(err, failed())
-		}
-		differs = !keepsKey(tap, record, decode)
-		if differs {
 			break
 		}
 	}
-	return differs, failed()
+	return errors.Join(err, failed())
 }
 
 // keepsKey reports whether a tap gives the row of a record the key in that record. A failure counts as another key.
@@ -197,15 +208,11 @@ type ledgerSummary struct {
 func (l ledger) summarize(from Source, unhashedKeys bool) (s ledgerSummary, err error) {
 	var hasher engine.RecordHasher
 	var lastKey []byte
-	entries, failed := from.State.Scan(l.prefix(), (l + 1).prefix())
-	for key, value := range entries {
-		record, count, err := parseLedgerEntry(key, value)
-		if err != nil {
-			return s, errors.Join(err, failed())
-		}
-		s.sum += uint64(count.N) * hasher.Hash(record, unhashedKeys)
-		s.repeatsKeys = s.repeatsKeys || count.N > 1 || bytes.Equal(keyPrefix(record), lastKey)
-		lastKey = append(lastKey[:0], keyPrefix(record)...)
-	}
-	return s, failed()
+	err = l.scan(from, func(row checkpoint.LedgerRow) error {
+		s.sum += uint64(row.Copies) * hasher.Hash(row.Record, unhashedKeys)
+		s.repeatsKeys = s.repeatsKeys || row.Copies > 1 || bytes.Equal(keyPrefix(row.Record), lastKey)
+		lastKey = append(lastKey[:0], keyPrefix(row.Record)...)
+		return nil
+	})
+	return s, err
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/state/checkpoint"
 )
 
-// A ledger is the ID of a multiset of rows in the state database. Each key is the ID followed by a record
-// ([engine.Tap.AppendRecord]). Each value is the number of copies and their latest timestamp, as two varints.
+// A ledger is the ID of a multiset of records ([engine.Tap.AppendRecord]) in the state database. It has a sorted part, and a
+// log (ledgerlog.go).
 //
 // Tasks never read a ledger. They only sum their changes in memory, and each checkpoint merges those sums into it.
 type ledger uint32
@@ -21,7 +21,7 @@ func (l ledger) prefix() []byte { return binary.BigEndian.AppendUint32(nil, uint
 
 const ledgerIDBytes = 4
 
-// A ledgerCursor reads a snapshot of a ledger in the order of its records.
+// A ledgerCursor reads a snapshot of the sorted part of a ledger.
 type ledgerCursor struct {
 	entries *checkpoint.Entries
 	record  []byte // nil at the end
@@ -34,7 +34,7 @@ type ledgerCursor struct {
 }
 
 func (l ledger) open(store *checkpoint.Store) *ledgerCursor {
-	return &ledgerCursor{entries: store.Entries(l.prefix(), (l + 1).prefix()), seekKey: l.prefix()}
+	return &ledgerCursor{entries: store.Entries(l.prefix(), l.logPrefix()), seekKey: l.prefix()}
 }
 
 func (c *ledgerCursor) next() bool { return c.load(c.entries.Next()) }
@@ -67,6 +67,8 @@ func (c *ledgerCursor) close() error { return errors.Join(c.err, c.entries.Close
 type ledgerChanges struct {
 	ledger ledger
 	rows   []countedRecord
+	// mergedLogKeys has the entries of the log that those counts include.
+	mergedLogKeys [][]byte
 }
 
 type countedRecord struct {
@@ -81,6 +83,11 @@ func (*ledgerChanges) Drops() iter.Seq2[[]byte, []byte] { return func(func(_, _ 
 
 func (c *ledgerChanges) DeletedKeys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
+		for _, key := range c.mergedLogKeys {
+			if !yield(key) {
+				return
+			}
+		}
 		key := c.ledger.prefix()
 		for _, r := range c.rows {
 			if key = append(key[:ledgerIDBytes], r.record...); r.N <= 0 && !yield(key) {
@@ -95,7 +102,7 @@ func (c *ledgerChanges) Puts() iter.Seq2[[]byte, []byte] {
 		key, value := c.ledger.prefix(), []byte(nil)
 		for _, r := range c.rows {
 			key = append(key[:ledgerIDBytes], r.record...)
-			value = binary.AppendVarint(binary.AppendVarint(value[:0], r.N), int64(r.At))
+			value = checkpoint.LedgerRow{Copies: r.N, At: r.At}.AppendCount(value[:0])
 			if r.N > 0 && !yield(key, value) {
 				return
 			}

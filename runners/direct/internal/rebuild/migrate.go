@@ -1,12 +1,12 @@
 package rebuild
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 )
 
@@ -56,15 +56,12 @@ func (r *Records) migrate(tap *engine.Tap, convertsType bool) error {
 }
 
 // convertRows adds the rows of another ledger to a tap's record.
-func (r *Records) convertRows(tap *engine.Tap, from ledger, decode func(src []byte, row any) ([]byte, error)) (err error) {
-	c := from.open(r.store)
-	defer func() { err = cmp.Or(err, c.close()) }()
-
+func (r *Records) convertRows(tap *engine.Tap, from ledger, decode func(src []byte, row any) ([]byte, error)) error {
 	rec := r.byTap[tap]
 	row := reflect.New(tap.Coder.Type()).Interface()
 	var converted []byte
-	for c.next() {
-		_, encoded := engine.SplitRecord(c.record)
+	err := r.store.ReadLedger(uint32(from), func(stored checkpoint.LedgerRow) error {
+		_, encoded := engine.SplitRecord(stored.Record)
 		origin, err := decode(encoded, row)
 		if err != nil {
 			return err
@@ -74,13 +71,14 @@ func (r *Records) convertRows(tap *engine.Tap, from ledger, decode func(src []by
 			return err
 		}
 		converted = append(converted, origin...)
-		rec.rows.Add(converted, c.count)
+		rec.rows.Add(converted, engine.RowCount{N: stored.Copies, At: stored.At})
 		if rec.rows.Bytes() <= r.maxBytes {
-			continue
+			return nil
 		}
-		if err := r.flush(tap, rec); err != nil {
-			return err
-		}
+		return r.flush(tap, rec)
+	})
+	if err != nil {
+		return err
 	}
 	return r.flush(tap, rec)
 }

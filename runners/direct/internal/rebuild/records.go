@@ -208,6 +208,9 @@ func (r *Records) flush(tap *engine.Tap, rec *record) error {
 	if rec.latest.Len() == 0 {
 		return nil
 	}
+	if err := rec.ledger.mergeLog(r.store, r.maxBytes); err != nil {
+		return err
+	}
 	changes, err := rec.ledger.replaceKeys(r.store, &rec.latest)
 	if err != nil {
 		return err
@@ -217,7 +220,20 @@ func (r *Records) flush(tap *engine.Tap, rec *record) error {
 }
 
 func (r *Records) flushCounts(tap *engine.Tap, rec *record) error {
-	changes, err := rec.ledger.addCounts(r.store, append(rec.moreRows, rec.rows))
+	rows := append(rec.moreRows, rec.rows)
+	if usesLog(tap, rows) {
+		additions, err := rec.ledger.addToLog(r.store, rows)
+		if err != nil {
+			return err
+		}
+		rec.forgetCounts()
+		return r.store.Apply(additions)
+	}
+
+	if err := rec.ledger.mergeLog(r.store, r.maxBytes); err != nil {
+		return err
+	}
+	changes, err := rec.ledger.addCounts(r.store, rows)
 	if err != nil {
 		return err
 	}
@@ -227,12 +243,17 @@ func (r *Records) flushCounts(tap *engine.Tap, rec *record) error {
 			return err
 		}
 	}
-	rec.rows = engine.RowCounts{} // Apply keeps the changes even if it fails
-	rec.moreRows = nil
+	rec.forgetCounts()
 	if unmatched && tap.Destination == engine.CountsRows {
 		return r.discardLedger(tap, rec)
 	}
 	return r.store.Apply(changes)
+}
+
+// forgetCounts precedes the call of Apply, which keeps the changes even if it fails.
+func (rec *record) forgetCounts() {
+	rec.rows = engine.RowCounts{}
+	rec.moreRows = nil
 }
 
 // discardLedger empties a ledger that can no longer follow its consumer, and would otherwise grow with every update. The

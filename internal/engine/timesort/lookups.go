@@ -23,6 +23,11 @@ const (
 // ForLookups returns a sorter in front of a keyed operator. A value for which isLookup is true waits in the queue, and goes to
 // that operator when it is due. The sorter sets *delivery before each call of the operator.
 func ForLookups[K comparable, V any](op *engine.Op, backing engine.Receiver, delivery *Delivery, isLookup func(*V) bool) engine.Receiver {
+	// Without stored state, the lists of the keys cost less than the queue.
+	if op.Store() == nil {
+		return backing
+	}
+
 	s := newSorter(op, backing)
 	s.delivery = delivery
 	s.hasLookups = true

@@ -17,6 +17,8 @@ type valueIndex struct {
 	// sum is the exact sum of the finite floating-point values, and nonFinite counts the others.
 	sum       *big.Float
 	nonFinite int64
+	// candidates replaces the counted values in a sliding frame; see extremes.go.
+	candidates []candidate
 }
 
 type block struct {

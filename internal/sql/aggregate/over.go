@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -181,6 +180,8 @@ type boundWindowCall struct {
 	*WindowCall
 	columns  []int
 	combiner *Combiner
+	// hasCandidates is the result of slidesExtreme.
+	hasCandidates bool
 	// limits compares the sort key of a row with the Limit of another row, for each end of the frame.
 	limits [2]func(r, current value.Row) int
 }
@@ -201,7 +202,7 @@ func NewEvaluator(ch *expr.Checker, calls []*WindowCall, keys []SortKey, columns
 	e.Compare = value.TotalOrder(e.Order)
 	e.Peers = value.RowComparer(e.Order)
 	for _, call := range calls {
-		b := boundWindowCall{WindowCall: call}
+		b := boundWindowCall{WindowCall: call, hasCandidates: call.slidesExtreme()}
 		for _, arg := range call.args {
 			b.columns = append(b.columns, column(arg))
 		}
@@ -295,29 +296,12 @@ func (e *Evaluator) Append(p *Partition, rows []value.Row, emit func(row, result
 
 // Evaluate is like Append, for all rows of a partition.
 func (e *Evaluator) Evaluate(rows []value.Row, emit func(row, results value.Row)) {
-	// Most partitions of a top-N have a few rows, which then need no allocation.
-	if len(e.calls) == 1 && e.calls[0].Name == "row_number" && len(rows) <= len(firstRowNumbers()) {
-		numbers := firstRowNumbers()
-		for i, row := range rows {
-			emit(row, numbers[i])
-		}
-		return
-	}
-	if len(rows) > 0 {
+	if len(rows) > 0 && !e.emitFirstRowNumbers(0, rows, emit) {
 		p := &Partition{Rows: rows}
 		e.start(p, rows[0])
 		e.emitAll(&cursor{Partition: p, end: int64(len(rows)), sharesOrder: e.SharesOrder}, emit)
 	}
 }
-
-// firstRowNumbers returns the results of row_number for the first rows of a partition.
-var firstRowNumbers = sync.OnceValue(func() []value.Row {
-	numbers := make([]value.Row, 128)
-	for i := range numbers {
-		numbers[i] = value.RowOf([]value.Kind{value.BigInt}, value.Value{N: int64(i + 1)})
-	}
-	return numbers
-})
 
 // Finish is like Append, for the last rows of a partition, which need not be in memory. It calls the function with their
 // indexes, at up to [Evaluator.Positions] places that move forward.
@@ -393,6 +377,9 @@ func (w *boundWindowCall) evaluate(c *cursor, f *FrameState) value.Value {
 	case "session_start", "session_end":
 		return w.sessionBound(c, f)
 	}
+	if w.hasCandidates {
+		return w.extreme(c, f)
+	}
 	switch w.advance(c, f); {
 	case w.combiner != nil:
 		return w.combiner.calls[0].resultOf(&f.Accumulator.Slots[0])
@@ -424,7 +411,7 @@ func (w *boundWindowCall) nthValue(c *cursor, f *FrameState) value.Value {
 
 // aggregateRow adds the row at a position to the aggregate of a frame, or removes it.
 func (w *boundWindowCall) aggregateRow(c *cursor, f *FrameState, position, times int64) {
-	if w.combiner == nil {
+	if w.combiner == nil || w.hasCandidates {
 		return
 	}
 	tie := ""

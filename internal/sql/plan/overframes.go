@@ -14,15 +14,13 @@ import (
 // frames computes window functions from the rows of each timestamp, in order.
 type frames struct {
 	partition state.Value[aggregate.Partition]
-	// add is Append or Rank.
-	add func(p *aggregate.Partition, rows []value.Row, emit func(row, results value.Row))
+	evaluator *aggregate.Evaluator
+	onlyRanks bool
 }
 
 func newFrames(e *aggregate.Evaluator) frames {
-	f := frames{partition: state.NewValue[aggregate.Partition]("partition"), add: e.Append}
-	if e.OnlyRanks() {
-		f.add = e.Rank
-
+	f := frames{partition: state.NewValue[aggregate.Partition]("partition"), evaluator: e, onlyRanks: e.OnlyRanks()}
+	if f.onlyRanks {
 		// The cell then has only numbers, so the engine may keep cold keys in their encoded form.
 		binding.DeclarationOf(f.partition).DiffersWhenDecoded = false
 	}
@@ -33,7 +31,12 @@ func (f frames) Cells() []state.Cell { return []state.Cell{f.partition} }
 
 func (f frames) Process(_ context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
 	p := f.partition.Get(k)
-	f.add(&p, k.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
+	emit := func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) }
+	if f.onlyRanks {
+		f.evaluator.Rank(&p, k.Value, emit)
+	} else {
+		f.evaluator.Append(&p, k.Value, emit)
+	}
 	f.partition.Set(k, p)
 	return nil
 }

@@ -50,6 +50,14 @@ type Element struct {
 	Rejected bool
 }
 
+// String returns the row, which is all that an error or a trace should show to the author of a script.
+func (e Element) String() string {
+	if e.Deleted {
+		return "deletion of " + e.Row.String()
+	}
+	return e.Row.String()
+}
+
 func columnsOf(t *script.Table) []expr.Eval { return columnsAt(t, unsafe.Offsetof(Element{}.Row)) }
 
 // columnsAt returns the columns of the row at the given offset in an element.

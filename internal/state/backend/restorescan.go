@@ -51,6 +51,14 @@ func (p *spillableTable) needsPointRead(hash uint64, key []byte) bool {
 	return s.cursor != nil && bytes.Compare(key, s.cursor) >= 0 || s.filter.mayContain(hash)
 }
 
+// discountFoundKey stops a point read that has found its key from setting the pace, once the scan loads no more keys. The
+// filter saves only the reads of missing keys.
+func (s *storedKeys) discountFoundKey() {
+	if s.cursor != nil && !s.isRestoring {
+		s.readsSinceScan--
+	}
+}
+
 // addStoredKey records that a key is only in the spill store.
 func (p *spillableTable) addStoredKey(hash uint64) {
 	s := &p.stored

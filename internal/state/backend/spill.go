@@ -301,7 +301,11 @@ func (p *spillableTable) loadValue(i Entry) (found bool) {
 		p.state.fail(fmt.Errorf("reading %s of key %s: %w", p.state.name, p.keyText(i), err))
 		return false
 	}
-	return found && p.decodeIntoEntry(i, p.value)
+	if !found {
+		return false
+	}
+	p.stored.discountFoundKey()
+	return p.decodeIntoEntry(i, p.value)
 }
 
 // decodeIntoEntry decodes a loaded value into a new entry.

@@ -319,6 +319,45 @@ func TestPointReadsEndSoonAfterARestart(t *testing.T) {
 	}
 }
 
+func TestAScanThatCannotLoadKeysWaitsForMissingOnes(t *testing.T) {
+	const keys = 40_000
+	s := backendtest.New()
+	open := func(d *backend.Store) (touch func(first, end int)) {
+		index := new(backend.Index[int])
+		declaration := backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}
+		texts := backend.NewSlab[string](nil)
+		c := backend.OpenSpillable(d, declaration, index, texts, neverDueListener{}, backend.EntrySize{})
+		return func(first, end int) {
+			for k := first; k < end; k++ {
+				i, fresh := index.FindOrInsert(hashOf(k), &k)
+				c.PrepareForUpdate(i, fresh)
+				*texts.At(i) = "x"
+				c.EvictExcess()
+			}
+		}
+	}
+	open(s.Open(1<<30))(0, keys)
+	commit(t, s)
+
+	d := s.Open(1 << 20)
+	touch := open(d)
+	if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
+		t.Fatal(err)
+	}
+	touch(0, 500) // fills the budget
+	s.Scans = 0
+	touch(500, 5000)
+	if s.Scans > 1 {
+		t.Errorf("updates of stored keys have caused %d scans", s.Scans)
+	}
+
+	s.Reads = 0
+	touch(keys, keys+10_000)
+	if s.Reads > 2500 {
+		t.Errorf("10,000 new keys needed %d point reads", s.Reads)
+	}
+}
+
 func TestTheScanAfterARestartStaysWithinTheBudget(t *testing.T) {
 	const budget, largeKeys = 4 << 20, 500
 	s := backendtest.New()

@@ -27,6 +27,7 @@ type State struct {
 	Full                      bool                 // makes Write fail
 	Fails                     error                // error returned by all calls
 	Reads                     int                  // number of point reads
+	Scans                     int                  // number of calls of Scan
 	Paging                    *backend.SpillConfig // configuration of the most recently opened store
 }
 
@@ -70,6 +71,7 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 
 // Scan implements [backend.SpillStore].
 func (s *State) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
+	s.Scans++
 	return func(yield func(k, v []byte) bool) {
 		for _, k := range slices.Sorted(maps.Keys(s.Now)) {
 			if k >= string(start) && k < string(end) && s.Fails == nil && !yield([]byte(k), s.Now[k]) {

@@ -1,6 +1,7 @@
 package pgio
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -323,7 +324,7 @@ func (r *reader) Watermark() model.Timestamp { return r.pos.Time }
 // Progress is measured in bytes of WAL.
 func (r *reader) Progress() source.Progress {
 	if r.session != nil {
-		if status := r.session.latestSlotStatus.Load(); status != nil {
+		if status := cmp.Or(r.session.latestSlotStatus.Load(), r.session.firstSlotStatus.Load()); status != nil {
 			r.walEnd = status.walFlushLSN
 		}
 	}
@@ -335,6 +336,11 @@ func (r *reader) Progress() source.Progress {
 		p.Done = max(min(p.Done, int64(r.completeAt))-1, 0)
 	} else {
 		r.completeAt = r.pos.LSN
+	}
+
+	// Until the server has reported the end of its WAL, a restored reader must not appear to have read its backlog.
+	if r.walEnd == 0 && p.Done == p.Total {
+		return source.Progress{}
 	}
 	return p
 }

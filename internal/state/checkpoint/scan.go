@@ -117,7 +117,8 @@ func (e *Entries) open(start, end []byte, flush bool) (newer sortedChanges) {
 		e.err = s.errClosed()
 		return newer
 	}
-	if flush {
+	// Each flush adds a table, which slows all reads until a compaction.
+	if flush && s.buffer.hasChangesIn(start, end) {
 		e.err = s.ingestPending()
 	} else {
 		e.err = s.publish()

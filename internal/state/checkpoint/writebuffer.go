@@ -199,6 +199,11 @@ func (b *writeBuffer) sorted() sortedChanges {
 	return sortedChanges{b.changes, b.order}
 }
 
+// hasChangesIn reports whether a key in [start, end) is put or deleted, regardless of range deletions.
+func (b *writeBuffer) hasChangesIn(start, end []byte) bool {
+	return len(b.sorted().within(start, end).order) > 0
+}
+
 // net returns disjoint range deletions, and the changes that apply after them.
 func (b *writeBuffer) net() (union []rangeDeletion, s sortedChanges) {
 	s = b.sorted()

@@ -31,6 +31,9 @@ type storedKeys struct {
 const (
 	// scannedKeysPerRead is the number of keys scanned for each point read. More would save reads, but delay the input.
 	scannedKeysPerRead = 32
+	// loadedKeysPerRead replaces that number while the scan loads the keys. A loaded key saves its read whether or not it is
+	// new, and the memory budget limits the delay.
+	loadedKeysPerRead = 256
 	// scannedBytesPerKey is the size of a value that costs as much as another key.
 	scannedBytesPerKey = 1 << 10
 )
@@ -59,6 +62,13 @@ func (s *storedKeys) discountFoundKey() {
 	}
 }
 
+func (s *storedKeys) keysPerRead() int {
+	if s.isRestoring {
+		return loadedKeysPerRead
+	}
+	return scannedKeysPerRead
+}
+
 // addStoredKey records that a key is only in the spill store.
 func (p *spillableTable) addStoredKey(hash uint64) {
 	s := &p.stored
@@ -81,7 +91,7 @@ func (p *spillableTable) continueScan() {
 			p.beginScan()
 		}
 		return
-	case s.readsSinceScan*scannedKeysPerRead < p.readAheadLimit():
+	case s.readsSinceScan*s.keysPerRead() < p.readAheadLimit():
 		return
 	}
 

@@ -357,7 +357,8 @@ func (s *Store) ingestStaged() error {
 		defer func() {
 			freesSpace := s.hasStagedDrops
 			s.hasStagedDrops = false
-			l.compactions.setDeferred(!freesSpace && !l.needsCompaction())
+			isDue := l.policy.needsCompaction(l.db.levels())
+			l.compactions.setDeferred(!freesSpace && !isDue)
 		}()
 	}
 	for s.ingestedTableCount < len(s.stagedTablePaths) {

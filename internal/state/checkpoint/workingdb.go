@@ -24,6 +24,7 @@ type workingDB struct {
 	// process.
 	failed      atomic.Bool
 	compactions *compactionScheduler
+	policy      compactionPolicy
 	// unchangedSinceOpen is set until the first table is ingested. Until then, Pebble has not written its own MANIFEST
 	// file, so a checkpoint created by Pebble would have an empty MANIFEST.
 	unchangedSinceOpen bool
@@ -40,6 +41,8 @@ const (
 	// Spilled state is read by point lookups; see the package documentation for measurements.
 	blockSize       = 4 << 10
 	bloomBitsPerKey = 10 // Bloom filter bits per key
+	// indexBlockSize gives most tables an index of one level, which saves each read a search. A table's filter is larger still.
+	indexBlockSize = 64 << 10
 	// Pebble's manifest is copied into each checkpoint, so it must stay small.
 	maxPebbleManifest = 32 << 10
 	// Small tables are merged into a small first level, so that they do not cause the rewriting of all state. Scattered
@@ -73,17 +76,19 @@ func pebbleOptions(fs vfs.FS, l *workingDB) *pebble.Options {
 	}
 	o.Experimental.LevelMultiplier = levelSizeRatio
 	o.Experimental.CompactionScheduler = l.compactions
-	o.Levels[0].BlockSize = blockSize
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
+	o.Levels[0] = levelOptions()
 	o.EnsureDefaults()
 	return o
+}
+
+func levelOptions() pebble.LevelOptions {
+	return pebble.LevelOptions{BlockSize: blockSize, IndexBlockSize: indexBlockSize, FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey)}
 }
 
 // writerOptions returns the options for tables that are ingested.
 func writerOptions() sstable.WriterOptions {
 	var o pebble.Options
-	o.Levels[0].BlockSize = blockSize
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
+	o.Levels[0] = levelOptions()
 	o.EnsureDefaults()
 	return o.MakeWriterOptions(0, formatVersion.MaxTableFormat())
 }
@@ -148,29 +153,6 @@ func (l *workingDB) ingest(fs vfs.FS, path string) error {
 	}
 	l.unchangedSinceOpen = false
 	return l.db.Ingest(context.Background(), []string{link})
-}
-
-const (
-	// sublevelsBeforeCompaction is the number of L0 sublevels at which a store starts compacting.
-	sublevelsBeforeCompaction = 8
-	// maxSublevels replaces that number for large tables while there have been few point reads, as during a first load.
-	maxSublevels  = 24
-	fewPointReads = 1000
-	// minBytesBeforeCompaction is the size up to which new tables may exceed the compacted ones.
-	minBytesBeforeCompaction = 128 << 20
-)
-
-// needsCompaction reports whether enough tables have accumulated. Pebble would rewrite the state after every second table.
-//
-// Each sublevel slows reads. A store also
-// compacts when the new tables take as much space as the rest, which limits its size and the time to restore it.
-func (l *workingDB) needsCompaction() bool {
-	sizes := l.db.levels()
-	limit := sublevelsBeforeCompaction
-	if sizes.newBytes > 16*firstLevelBytes && sizes.pointReads < fewPointReads {
-		limit = maxSublevels
-	}
-	return sizes.sublevels >= limit || sizes.newBytes >= max(sizes.compactedBytes, minBytesBeforeCompaction)
 }
 
 // wrapCorruptionError adds the name of the corrupt file and the remedy to a corruption error.

@@ -17,7 +17,11 @@ var kindsOfTags = [...]Kind{Unknown, Bool, BigInt, Double, Date, Timestamp, Time
 func (r Row) Cells() []string {
 	cells := make([]string, r.Len())
 	for i := range cells {
-		cells[i] = Literal(kindsOfTags[min(r[slotBytes*i], bigNumericTag)].Type(), r.Get(i))
+		if v := r.Get(i); v.isOmitted() {
+			cells[i] = "unused"
+		} else {
+			cells[i] = Literal(kindsOfTags[min(r[slotBytes*i], bigNumericTag)].Type(), v)
+		}
 	}
 	return cells
 }

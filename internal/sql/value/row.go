@@ -120,6 +120,14 @@ func SetInvalid(row []byte, i int) { row[slotBytes*i+1] = invalidWord }
 // IsInvalid reports whether a value that was read from a row is that of [SetInvalid].
 func (v Value) IsInvalid() bool { return v.Null && v.N == invalidWord }
 
+// omittedWord is the word of a NULL slot for a column that its source has left out. Such a row is never stored.
+const omittedWord = 2
+
+// SetOmitted marks column i of a row as one that no query uses, so that [Row.Cells] does not show it as NULL.
+func SetOmitted(row []byte, i int) { row[slotBytes*i+1] = omittedWord }
+
+func (v Value) isOmitted() bool { return v.Null && v.N == omittedWord }
+
 // CanHaveKind reports whether column i is NULL, or is encoded like a value of kind k.
 func (r Row) CanHaveKind(i int, k Kind) bool {
 	tag := r[slotBytes*i]

@@ -16,9 +16,12 @@ const (
 // Dates and timestamps lie in the years 1 to 9999.
 const minTime, endTime = -719162 * Day, 2932897 * Day
 
+// IsInTimeRange reports whether a date or timestamp can have the given microseconds since 1970.
+func IsInTimeRange(micros int64) bool { return minTime <= micros && micros < endTime }
+
 // OfTime returns a timestamp, or fails if it is out of range.
 func OfTime(micros int64) Value {
-	if micros < minTime || micros >= endTime {
+	if !IsInTimeRange(micros) {
 		Fail("timestamp out of range: it must lie in the years 1 to 9999; check the unit of the number that it comes from")
 	}
 	return Value{N: micros}

@@ -23,7 +23,7 @@ const (
 // AppendJSON implements [schemas.Codec].
 func (c codec) AppendJSON(b, data []byte) (_ []byte, _ *schemas.Shape, err error) {
 	defer value.Catch(&err)
-	r := reader{rest: data, elementsLeft: int64(len(data)) + maxEmptyElements}
+	r := newReader(data)
 	b = r.value(b, c.root, 0)
 	if len(r.rest) > 0 {
 		return nil, nil, fmt.Errorf("%d bytes are left after the value", len(r.rest))
@@ -37,6 +37,10 @@ type reader struct {
 	elementsLeft int64
 	// mismatch is the error for the first changed value that the table does not accept.
 	mismatch error
+}
+
+func newReader(data []byte) reader {
+	return reader{rest: data, elementsLeft: int64(len(data)) + maxEmptyElements}
 }
 
 func (r *reader) reportChange(n *node, problem, remedy string) {
@@ -64,6 +68,14 @@ func (r *reader) take(size int64) []byte {
 }
 
 func (r *reader) bytes() []byte { return r.take(r.long()) }
+
+// binary reads a value of the kind bytes or fixed.
+func (r *reader) binary(n *node) []byte {
+	if n.kind == fixedKind {
+		return r.take(int64(n.Size))
+	}
+	return r.bytes()
+}
 
 func (r *reader) index(choices int) int {
 	i := r.long()
@@ -105,10 +117,8 @@ func (r *reader) value(b []byte, n *node, depth int) []byte {
 			return append(b, document...)
 		}
 		return value.AppendQuoted(b, value.View(text))
-	case bytesKind:
-		return appendBytes(b, n, r.bytes())
-	case fixedKind:
-		return appendBytes(b, n, r.take(int64(n.Size)))
+	case bytesKind, fixedKind:
+		return appendBytes(b, n, r.binary(n))
 	case enumKind:
 		return value.AppendQuoted(b, n.Symbols[r.index(len(n.Symbols))])
 	case unionKind:

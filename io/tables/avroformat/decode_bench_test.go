@@ -3,35 +3,57 @@
 package avroformat
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/io/internal/schemaregistry"
-	"github.com/millrace/millrace/io/tables/internal/schemas"
+	"github.com/millrace/millrace/internal/sql/value"
 )
 
-// BenchmarkAppendJSON converts an event of eight fields, which a table then decodes like any other JSON.
-func BenchmarkAppendJSON(b *testing.B) {
-	const schema = `{"type": "record", "name": "Event", "fields": [
-		{"name": "id", "type": "long"}, {"name": "uid", "type": "long"}, {"name": "shop", "type": "string"},
-		{"name": "item", "type": "long"}, {"name": "cents", "type": "long"},
-		{"name": "price", "type": {"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}},
-		{"name": "url", "type": "string"}, {"name": "ts", "type": {"type": "long", "logicalType": "local-timestamp-micros"}}]}`
-	c, err := compile([]schemaregistry.Schema{{Text: schema}}, schemas.Options{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	data, err := c.AppendBinary(nil, `{"id":123456,"uid":23456,"shop":"shop-123","item":12345,"cents":654321,"price":123.45,`+
-		`"url":"https://www.site12.example/Cat12/item/12345?utm_source=ad1&page=2","ts":"2024-03-01T00:01:02.345"}`)
-	if err != nil {
-		b.Fatal(err)
-	}
+var eventFields = []struct {
+	schema string
+	column value.Type
+	json   string
+}{
+	{`"long"`, value.BigInt.Type(), `123456`},
+	{`"long"`, value.BigInt.Type(), `23456`},
+	{`"string"`, value.Text.Type(), `"shop-123"`},
+	{`"long"`, value.BigInt.Type(), `12345`},
+	{`"long"`, value.BigInt.Type(), `654321`},
+	{`{"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}`, numeric(10, 2), `123.45`},
+	{`"string"`, value.Text.Type(), `"https://www.site12.example/Cat12/item/12345?utm_source=ad1&page=2"`},
+	{`{"type": "long", "logicalType": "local-timestamp-micros"}`, value.Timestamp.Type(), `"2024-03-01T00:01:02.345"`},
+}
 
-	var object []byte
-	b.ReportAllocs()
-	for b.Loop() {
-		object, _, err = c.AppendJSON(object[:0], data)
+// BenchmarkDecodeRecords converts an event to a row: through JSON, directly, and directly with two used columns. A wide
+// event repeats the eight fields six times.
+func BenchmarkDecodeRecords(b *testing.B) {
+	for _, copies := range []int{1, 6} {
+		var fields []testField
+		var members []string
+		for i, f := range slices.Repeat(eventFields, copies) {
+			fields = append(fields, testField{schema: f.schema, column: &f.column, isUsed: i == 2 || i == 7})
+			members = append(members, fmt.Sprintf(`"f%d":%s`, i, f.json))
+		}
+		c := newConverters(b, fields)
+		data, err := c.codec.AppendBinary(nil, "{"+strings.Join(members, ",")+"}")
 		if err != nil {
 			b.Fatal(err)
 		}
+
+		run := func(name string, convert func() (value.Row, error)) {
+			b.Run(fmt.Sprintf("%s of %d", name, len(fields)), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					if _, err := convert(); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+		run("json", func() (value.Row, error) { return c.throughJSON(c.whole, data) })
+		run("all", func() (value.Row, error) { return c.directly(c.whole, data) })
+		run("two", func() (value.Row, error) { return c.directly(c.narrow, data) })
 	}
 }

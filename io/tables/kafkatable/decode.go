@@ -56,10 +56,14 @@ func locate(r *record) string {
 
 // inputOf returns the value of a rejected record. Binary data has the text of a bytea.
 func inputOf(r *record) string {
-	if isBinary(r.Value) {
-		return value.OfBytes(r.Value).S
+	input := r.Value
+	if r.splitter != nil {
+		input = r.splitter.WholeJSON()
 	}
-	return string(r.Value)
+	if isBinary(input) {
+		return value.OfBytes(input).S
+	}
+	return string(input)
 }
 
 // A recordPart is one of the JSON objects in a record.
@@ -120,9 +124,9 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	if e.Deleted {
 		part = formerRow
 	}
-	var scratch [32]string
-	members, err := d.members(scratch[:0], object, event.schema, part)
+	members, err := d.members(r.members[:0], object, event.schema, part)
 	if err == nil {
+		r.members = members
 		err = d.setMetadata(members, r)
 	}
 	keyObject := "{}"
@@ -134,7 +138,7 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 	case e.Deleted:
 		e.Row, err = d.keyRow(members)
 	default:
-		e.Row, err = d.newRow(members, object)
+		e.Row, err = d.newRow(members, r.cells, object)
 	}
 	if err != nil {
 		return err
@@ -149,7 +153,7 @@ func (d *decoder) decode(ctx context.Context, r *record, e *service.Element) (er
 }
 
 // newRow converts the members of an inserted or updated row.
-func (d *decoder) newRow(members []string, object string) (value.Row, error) {
+func (d *decoder) newRow(members []string, cells []service.Cell, object string) (value.Row, error) {
 	// Unlike other JSON, an event has every column of its source. A record with a schema has been checked against that.
 	if d.types != nil {
 		for i, member := range members {
@@ -159,7 +163,7 @@ func (d *decoder) newRow(members []string, object string) (value.Row, error) {
 			}
 		}
 	}
-	return d.Row(members, object)
+	return d.Row(members, cells, object)
 }
 
 func countMembers(object string) (n int) {

@@ -126,10 +126,12 @@ func (c connector) read(p *model.Pipeline, t *script.Table, name string, _ []boo
 	options := kafkaio.ReadOptions{
 		Cluster: clusterOf(t), Topics: service.List(t.Required("topic")), Start: startOf(t), ToEnd: t.Bool("to_end"), Group: t.Text("group_id", ""),
 	}
-	format := service.Format[record]{Decode: d.decode, Skipped: d.describeSkipped, Locate: locate, Input: inputOf}
+	narrow := newDecoder(t, e)
+	narrow.OmitsUnused = true
+	format := service.Format[record]{Decode: d.decode, DecodeUsed: narrow.decode, Skipped: d.describeSkipped, Locate: locate, Input: inputOf}
 	records := &recordSource{
 		Source: kafkaio.Source(options), encoding: e, table: t.Name, readers: readersOf(t, e.debezium),
-		hasIntegerKey: d.hasIntegerKey(), hasKeyFormat: t.Has("key_format"),
+		hasIntegerKey: d.hasIntegerKey(), hasKeyFormat: t.Has("key_format"), splitsValues: t.Key == nil,
 	}
 	rows := service.Read(p, t, records, format, t.SourceName(name))
 	var input plan.Input

@@ -20,13 +20,13 @@ func readersOf(t *script.Table, debezium bool) readers {
 				// The source itself checks a NOT NULL column.
 				isUsed := t.Used[i] || t.NotNull[i]
 				isKey := slices.Contains(t.Key, i)
-				columns = append(columns, schemas.Column{Field: c, IsUsed: isUsed, NotNull: t.NotNull[i], IsKey: isKey, IsOptional: hasKey && isKey, IsLenient: isLenient[i]})
+				columns = append(columns, schemas.Column{Field: c, Position: i, IsUsed: isUsed, NotNull: t.NotNull[i], IsKey: isKey, IsOptional: hasKey && isKey, IsLenient: isLenient[i]})
 			}
 		}
 		return columns
 	}
 	values := func(hasKey bool) *schemas.Reader {
-		return &schemas.Reader{Columns: func() []schemas.Column { return columns(hasKey) }, Subjects: subjectsOf(t, "subject", "-value"), IsEnvelope: debezium}
+		return &schemas.Reader{Columns: func() []schemas.Column { return columns(hasKey) }, Zone: t.Zone, Subjects: subjectsOf(t, "subject", "-value"), IsEnvelope: debezium}
 	}
 	keyColumns := func() (columns []schemas.Column) {
 		for _, i := range t.Key {

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/scripted"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
+	"github.com/millrace/millrace/io/tables/internal/service"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -24,6 +25,9 @@ type record struct {
 	// resolvedKey and resolvedValue have the table's columns. They are nil if Key and Value need no change. A Debezium event
 	// has only its rows in resolvedValue.
 	resolvedKey, resolvedValue []byte
+	// splitter is set if it has converted some fields to cells. Value then has only the other fields.
+	splitter *schemas.Decoder
+	cells    []service.Cell
 	// invalid is the reason why the record could not be converted.
 	invalid error
 
@@ -31,6 +35,7 @@ type record struct {
 	inserts  recentInserts
 	deletion lastDeletion
 	scratch  []byte
+	members  []string
 }
 
 // A recordSource converts the records of a topic. It fetches schemas itself, and does not leave that to the decoder,
@@ -42,6 +47,8 @@ type recordSource struct {
 	readers readers
 	// hasKeyFormat is set if the table has the option key_format.
 	hasIntegerKey, hasKeyFormat bool
+	// splitsValues is set if no key must be compared with the JSON of a value; see [schemas.Decoder.Split].
+	splitsValues bool
 }
 
 func (s *recordSource) Unwrap() any { return s.Source }
@@ -102,19 +109,30 @@ func (r *recordReader) convert(ctx context.Context) error {
 func (r *recordReader) convertValue(ctx context.Context) error {
 	rec := &r.record
 	rec.resolvedValue = nil
+	rec.splitter = nil
+	rec.cells = nil
 	if r.values.Registry == nil || rec.Value == nil {
 		return nil
 	}
+	reader := r.source.readers.valueWithKey
+	if rec.Key == nil {
+		reader = r.source.readers.valueAlone
+	}
+
+	if r.source.splitsValues {
+		if cells, rest, ok := r.values.Split(rec.Value, reader); ok {
+			rec.splitter = &r.values
+			rec.cells = cells
+			rec.Value = rest
+			return nil
+		}
+	}
+
 	converted, err := r.values.JSON(ctx, rec.Value)
 	if err != nil {
 		return err
 	}
 	rec.Value = converted
-
-	reader := r.source.readers.valueWithKey
-	if rec.Key == nil {
-		reader = r.source.readers.valueAlone
-	}
 	rec.resolvedValue, err = r.values.Resolve(ctx, reader)
 	return err
 }

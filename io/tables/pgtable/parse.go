@@ -71,7 +71,7 @@ func (p *rowParser) parse(texts [][]byte) (key, row string, ok bool) {
 			}
 			continue
 		}
-		v, isValid := parseUsual(&c.typ, value.View(text))
+		v, isValid := service.ParseUsual(&c.typ, value.View(text))
 		if !isValid {
 			v, isValid = c.parseAny(text)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
 func numeric(precision, scale int) value.Type {
@@ -104,7 +105,7 @@ func requireSameResult(t *testing.T, p *rowParser, values [][]byte) bool {
 // requireSameValue checks a text in a key, in a used column and in an unused one.
 func requireSameValue(t *testing.T, typ value.Type, text string) {
 	t.Helper()
-	parseUsual(&typ, text) // the parser would hide a panic
+	service.ParseUsual(&typ, text) // the parser would hide a panic
 	for _, isInferred := range []bool{false, true} {
 		inKey := formatOf([]int{1, 0}, value.Int.Type(), typ)
 		used := formatOf([]int{0}, value.Int.Type(), typ)
@@ -186,7 +187,7 @@ func TestUsualValuesAllocateOnlyTheKeyAndTheRow(t *testing.T) {
 		p := newRowParser(formatOf([]int{0}, s.typ, value.Text.Type()))
 		for _, text := range s.usual {
 			values := [][]byte{[]byte(text), nil}
-			if _, isUsual := parseUsual(&s.typ, text); !isUsual || !requireSameResult(t, p, values) {
+			if _, isUsual := service.ParseUsual(&s.typ, text); !isUsual || !requireSameResult(t, p, values) {
 				t.Errorf("%v %q was declined", s.typ, text)
 			}
 			if n := testing.AllocsPerRun(10, func() { p.parse(values) }); n > 2 {

@@ -67,17 +67,26 @@ const (
 	JSONNullRemedy  = "store NULL in the source"
 )
 
-// Append appends n units as a JSON string. Nanoseconds are rounded down to microseconds.
-func (t Time) Append(b []byte, n int64) []byte {
+// Micros converts n units to microseconds, rounding down. It reports false if they overflow.
+func (t Time) Micros(n int64) (int64, bool) {
 	micros, ok := value.MulInts(n, max(t.Unit.Microseconds(), 1))
 	if !ok || micros == math.MinInt64 {
-		return fmt.Appendf(b, `"%d, which is out of range"`, n)
+		return 0, false
 	}
 	if t.Unit == time.Nanosecond {
 		micros = n / 1000
 		if n%1000 < 0 {
 			micros--
 		}
+	}
+	return micros, true
+}
+
+// Append appends n units as a JSON string. Nanoseconds are rounded down to microseconds.
+func (t Time) Append(b []byte, n int64) []byte {
+	micros, ok := t.Micros(n)
+	if !ok {
+		return fmt.Appendf(b, `"%d, which is out of range"`, n)
 	}
 
 	switch t.Kind {
@@ -157,23 +166,28 @@ func AppendDecimal(b, unscaled []byte, scale int64) []byte {
 }
 
 func appendInteger(b, bigEndian []byte) []byte {
-	isNegative := len(bigEndian) > 0 && bigEndian[0] >= 0x80
-	if len(bigEndian) > 8 {
-		n := new(big.Int).SetBytes(bigEndian)
-		if isNegative {
-			n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(bigEndian))))
-		}
-		return n.Append(b, 10)
+	if n, ok := Int64(bigEndian); ok {
+		return strconv.AppendInt(b, n, 10)
 	}
+	n := new(big.Int).SetBytes(bigEndian)
+	if bigEndian[0] >= 0x80 {
+		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(bigEndian))))
+	}
+	return n.Append(b, 10)
+}
 
-	var n int64
-	if isNegative {
+// Int64 returns a number in big-endian two's complement, and whether it fits.
+func Int64(bigEndian []byte) (n int64, ok bool) {
+	if len(bigEndian) > 0 && bigEndian[0] >= 0x80 {
 		n = -1
 	}
 	for _, c := range bigEndian {
+		if n<<8>>8 != n {
+			return 0, false
+		}
 		n = n<<8 | int64(c)
 	}
-	return strconv.AppendInt(b, n, 10)
+	return n, true
 }
 
 // Unscaled is the inverse of [AppendDecimal]. The result has at least the given size. It never rounds.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
@@ -13,6 +14,8 @@ import (
 // A Column is a column of a table, or a field of a struct.
 type Column struct {
 	value.Field
+	// Position is the index of a column of a value among those of its table.
+	Position int
 	// IsUsed is set if a result depends on the column. Otherwise the column is NULL where it cannot be resolved.
 	IsUsed  bool
 	NotNull bool
@@ -30,6 +33,8 @@ func (c Column) isStrict() bool { return c.IsUsed && !c.IsLenient }
 type Reader struct {
 	// Columns is called only while the job runs.
 	Columns func() []Column
+	// Zone is the time zone of a timestamptz without an offset.
+	Zone *time.Location
 	// Subjects has the subjects that the schemas are expected in.
 	Subjects []string
 	// IsEnvelope is set if the columns are those of the members before and after.
@@ -50,6 +55,9 @@ func (d *Decoder) Resolve(ctx context.Context, reader *Reader) (_ []byte, err er
 			return nil, Unavailable{transforms.NoDeadLetter(err)}
 		}
 		d.cached = cachedConversion{reader, d.shape, convert}
+		if convert == nil {
+			d.addSplitter(reader)
+		}
 	}
 	if d.cached.convert == nil {
 		return nil, nil

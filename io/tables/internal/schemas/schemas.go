@@ -135,6 +135,10 @@ type Decoder struct {
 
 	cached   cachedConversion
 	resolved []byte
+
+	// splitters has the result of NewSplitter for each schema and reader, and split describes the last call of Split.
+	splitters map[splitterKey]schemaSplitter
+	split     lastSplit
 }
 
 // JSON converts data that starts with the ID of its schema. The result is valid until the next call.

@@ -9,13 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/sql/script"
-	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/internal/util/columnname"
 	"github.com/millrace/millrace/io/internal/jsondecode"
@@ -24,28 +22,32 @@ import (
 
 // A Decoder converts JSON objects to the rows of a table. It is safe for concurrent use.
 type Decoder struct {
-	table *script.Table
+	// OmitsUnused leaves the columns that no query uses out of the rows. It changes no error; see [Format.DecodeUsed].
+	OmitsUnused bool
+
+	table   *script.Table
+	columns []decodedColumn
 	// exact and similar have the index of each column by its name and by its folded name.
 	exact, similar map[string]int
-	// structs has the columns that contain a struct.
-	structs []int
+	// structs has the columns that contain a struct, and texts those that a row holds as text or JSON.
+	structs, texts []int
 	// scanners has a *jsondecode.Scanner for each concurrent call. Its slots are the columns.
 	scanners sync.Pool
-
-	// These fields are indexed by column.
-	isLenient      []bool
-	spellingChecks []atomic.Int32
 }
 
 // NewDecoder returns the decoder of a table.
 func NewDecoder(t *script.Table) *Decoder {
 	d := &Decoder{table: t, exact: map[string]int{}, similar: map[string]int{}}
 	d.scanners.New = func() any { return jsondecode.NewScanner(len(t.Columns), d.resolve) }
-	d.isLenient = LenientColumns(t)
-	d.spellingChecks = make([]atomic.Int32, len(t.Columns))
+	isLenient := LenientColumns(t)
+	d.columns = make([]decodedColumn, len(t.Columns))
 	for i, c := range t.Columns {
+		d.columns[i] = decodedColumn{Field: c, notNull: t.NotNull[i], isLenient: isLenient[i]}
 		if c.Type.Contains(value.Struct) {
 			d.structs = append(d.structs, i)
+		}
+		if c.Type.Kind == value.Text || c.Type.Kind.IsJSON() {
+			d.texts = append(d.texts, i)
 		}
 		if !t.IsMetadata(i) {
 			d.exact[c.Name] = i
@@ -100,6 +102,12 @@ func (d *Decoder) Members(members []string, object string) ([]string, error) {
 }
 
 func (d *Decoder) matchColumns(members []string, object string) ([]string, error) {
+	members = slices.Grow(members, len(d.columns))[:len(d.columns)]
+	if object == "{}" { // the cells of a binary format usually leave nothing else
+		clear(members)
+		return members, nil
+	}
+
 	s := d.scanners.Get().(*jsondecode.Scanner)
 	defer d.scanners.Put(s)
 
@@ -108,8 +116,9 @@ func (d *Decoder) matchColumns(members []string, object string) ([]string, error
 		_, err := Object(data)
 		return nil, err
 	}
-	for _, at := range s.Values {
-		members = append(members, object[at.Start:at.End])
+	for i := range s.Values {
+		at := &s.Values[i]
+		members[i] = object[at.Start:at.End]
 	}
 	if s.HasCollision {
 		return members, d.checkAmbiguity(members, object)
@@ -134,35 +143,6 @@ func (d *Decoder) checkAmbiguity(members []string, object string) error {
 	return nil
 }
 
-// Row converts the result of Members for the given object. It converts the unused columns too, because an invalid value must
-// reject the message whatever the queries are, and because the error of a query shows the whole row.
-func (d *Decoder) Row(members []string, object string) (value.Row, error) {
-	var scratch [512]byte
-	b := value.StartRow(scratch[:0], len(members))
-	for i := range d.table.Columns {
-		c := &d.table.Columns[i]
-		v, err := value.FromJSON(c.Type, members[i], d.table.Zone)
-		switch {
-		case err != nil:
-			return "", invalidColumn(*c, err)
-		case members[i] == "" && d.table.NotNull[i]:
-			return "", fmt.Errorf("the message lacks column %s, which must not be NULL%s", c.Name, syntax.Suggest(c.Name, d.undeclaredKeys(object)))
-		case v.Null && d.table.NotNull[i]:
-			return "", nullColumn(*c)
-		}
-		if d.spellingChecks[i].Load() < spellingChecks {
-			if err := d.checkSpelling(i, members[i] != "", object); err != nil {
-				return "", err
-			}
-		}
-		if c.Type.Kind.IsJSON() {
-			v = value.Project(c.Type, v)
-		}
-		b = value.Set(b, 0, i, c.Type.Kind, v)
-	}
-	return value.Row(b), nil
-}
-
 // Decode converts a JSON object.
 func (d *Decoder) Decode(data []byte) (value.Row, error) {
 	object := value.View(jsondecode.Trim(data))
@@ -171,17 +151,20 @@ func (d *Decoder) Decode(data []byte) (value.Row, error) {
 	if err != nil {
 		return "", err
 	}
-	return d.Row(members, object)
+	return d.Row(members, nil, object)
 }
 
 // JSON returns the format of messages that are JSON objects.
 func JSON(t *script.Table, locate func(*message.Message) string) Format[message.Message] {
-	d := NewDecoder(t)
+	narrow := NewDecoder(t)
+	narrow.OmitsUnused = true
 	input := func(m *message.Message) string { return string(m.Data) }
-	return Format[message.Message]{Locate: locate, Input: input, Decode: func(_ context.Context, m *message.Message, e *Element) (err error) {
-		e.Row, err = d.Decode(m.Data)
-		return err
-	}}
+	return Format[message.Message]{Decode: NewDecoder(t).decodeMessage, DecodeUsed: narrow.decodeMessage, Locate: locate, Input: input}
+}
+
+func (d *Decoder) decodeMessage(_ context.Context, m *message.Message, e *Element) (err error) {
+	e.Row, err = d.Decode(m.Data)
+	return err
 }
 
 func invalidColumn(c value.Field, err error) error {

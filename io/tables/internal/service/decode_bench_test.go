@@ -80,6 +80,42 @@ func BenchmarkDecodeMessages(b *testing.B) {
 	})
 }
 
+// BenchmarkUsedColumns converts all columns of a message, or two of them. A wide message repeats the columns six times.
+func BenchmarkUsedColumns(b *testing.B) {
+	for _, copies := range []int{1, 6} {
+		var columns []value.Field
+		for i := range copies {
+			for _, c := range eventsTable().Columns {
+				columns = append(columns, value.Field{Name: fmt.Sprintf("c%d%s", i, c.Name), Type: c.Type})
+			}
+		}
+		messages := events(func(_ *rand.Rand, members []string) (all []string) {
+			for i := range copies {
+				for _, member := range members {
+					all = append(all, fmt.Sprintf(`"c%d%s`, i, member[1:]))
+				}
+			}
+			return all
+		})
+		table := tableOf(columns...)
+		table.Used[2] = true // shop
+		table.Used[7] = true // ts
+
+		for _, converted := range []string{"all", "two"} {
+			b.Run(fmt.Sprintf("%s of %d", converted, len(columns)), func(b *testing.B) {
+				d := NewDecoder(table)
+				d.OmitsUnused = converted == "two"
+				b.ReportAllocs()
+				for i := 0; b.Loop(); i++ {
+					if _, err := d.Decode(messages[i%len(messages)]); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
+
 // BenchmarkEncodeRows converts the rows of those messages to JSON, as a sink does.
 func BenchmarkEncodeRows(b *testing.B) {
 	t := eventsTable()

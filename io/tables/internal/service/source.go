@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/plan"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/util/stamping"
 	"github.com/millrace/millrace/internal/warncode"
 	"github.com/millrace/millrace/io/tables/internal/keyholders"
 	"github.com/millrace/millrace/model"
@@ -116,6 +117,9 @@ func Names(t *script.Table) (names []string) {
 type Format[M any] struct {
 	// Decode sets the Row and Deleted fields of an element. It is called concurrently.
 	Decode func(context.Context, *M, *Element) error
+	// DecodeUsed, if not nil, is like Decode and has the same errors, but may omit the columns that no query uses. It replaces
+	// Decode unless the job needs whole rows.
+	DecodeUsed func(context.Context, *M, *Element) error
 	// CheckSchema, if not nil, is called before Decode. Its error ends the job, whatever the option on_error.
 	CheckSchema func(*M) error
 	// Skipped, if not nil, sets the Event and FormerRow fields for an invalid message.
@@ -139,23 +143,31 @@ func Read[M any](p *model.Pipeline, t *script.Table, src source.Source[M], f For
 	if t.EventTime != nil {
 		eventTime = t.EventTime(columnsOf(t))
 	}
-	decode := func(ctx context.Context, m *M, e *Element) (err error) {
+	decode := func(ctx context.Context, m *M, e *Element, mayOmit bool) (err error) {
 		defer value.Catch(&err)
 		*e = Element{EventTime: model.NoTimestamp}
-		if err = f.Decode(ctx, m, e); err == nil && eventTime != nil && !e.Deleted {
+		if mayOmit {
+			err = f.DecodeUsed(ctx, m, e)
+		} else {
+			err = f.Decode(ctx, m, e)
+		}
+		if err == nil && eventTime != nil && !e.Deleted {
 			e.EventTime = model.Timestamp(eventTime(unsafe.Pointer(e)).N)
 		}
 		return err
 	}
 	reject := Rejecter(p, t)
 	collects := t.CollectsRejected
-	var rows source.Source[Element] = &decodingSource[M]{src, func(ctx context.Context, m *M, e *Element) (bool, error) {
+
+	// A table with a key stores whole rows, because an edit may use more columns. The table of rejected rows shows them.
+	mayOmit := f.DecodeUsed != nil && t.Key == nil && !collects
+	var rows source.Source[Element] = &decodingSource[M]{src, mayOmit, func(ctx context.Context, m *M, e *Element, mayOmit bool) (bool, error) {
 		if f.CheckSchema != nil {
 			if err := f.CheckSchema(m); err != nil {
 				return false, err
 			}
 		}
-		invalid := decode(ctx, m, e)
+		invalid := decode(ctx, m, e, mayOmit)
 		if invalid == nil {
 			return true, nil
 		}
@@ -254,7 +266,9 @@ func describe(src any) string {
 // A decodingSource converts the messages of another source, whose splits and positions it keeps.
 type decodingSource[M any] struct {
 	source.Source[M]
-	decode func(context.Context, *M, *Element) (keep bool, err error)
+	// mayOmit is set if the script needs only the used columns.
+	mayOmit bool
+	decode  func(ctx context.Context, m *M, e *Element, mayOmit bool) (keep bool, err error)
 }
 
 func (s *decodingSource[M]) Unwrap() any    { return s.Source }
@@ -265,12 +279,16 @@ func (s *decodingSource[M]) Open(ctx context.Context, split source.Split) (sourc
 	if err != nil {
 		return nil, err
 	}
-	return &decodingReader[M]{Reader: r, source: s}, nil
+
+	// The record of a quarantined row must have all columns, because the job does not read its message again.
+	mayQuarantine := stamping.GateFromContext(ctx) != nil
+	return &decodingReader[M]{Reader: r, source: s, mayOmit: s.mayOmit && !mayQuarantine}, nil
 }
 
 type decodingReader[M any] struct {
 	source.Reader[M]
 	source         *decodingSource[M]
+	mayOmit        bool
 	element, extra Element
 	err            error // ends all reading, because the wrapped reader has passed the message
 }
@@ -283,7 +301,7 @@ func (r *decodingReader[M]) Read(ctx context.Context, limit int, emit func(*Elem
 			return
 		}
 		var keep bool
-		keep, r.err = r.source.decode(ctx, m, &r.element)
+		keep, r.err = r.source.decode(ctx, m, &r.element, r.mayOmit)
 		if r.err == nil && r.element.FormerRow != "" {
 			r.extra = Element{Row: r.element.FormerRow, Deleted: true, EventTime: model.NoTimestamp, Event: r.element.Event}
 			r.extra.ChangedAt = r.element.ChangedAt

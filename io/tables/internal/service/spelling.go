@@ -16,8 +16,8 @@ const spellingChecks = 100
 // checkSpelling returns an error if no message has had a column so far, and this one has an undeclared key with almost
 // its name.
 func (d *Decoder) checkSpelling(column int, isPresent bool, object string) error {
-	checks := &d.spellingChecks[column]
-	if isPresent || d.isLenient[column] || !d.table.Used[column] {
+	checks := &d.columns[column].spellingChecks
+	if isPresent || d.columns[column].isLenient || !d.table.Used[column] {
 		checks.Store(spellingChecks)
 		return nil
 	}

@@ -1,4 +1,4 @@
-package pgtable
+package service
 
 import (
 	"math"
@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/internal/sql/value"
 )
 
-// parseUsual parses PostgreSQL's spelling of a value that fits t exactly, without allocating. It reports false for any
-// other text, even a valid one. The value may share memory with s.
-func parseUsual(t *value.Type, s string) (value.Value, bool) {
+// ParseUsual parses PostgreSQL's or ISO 8601's spelling of a value that fits t exactly, without allocating. It reports false
+// for any other text, even a valid one. The value is that of [value.ParseInput], and may share memory with s.
+func ParseUsual(t *value.Type, s string) (value.Value, bool) {
 	switch t.Kind {
 	case value.Bool:
 		return value.OfBool(s == "t"), s == "t" || s == "f"
@@ -29,13 +29,67 @@ func parseUsual(t *value.Type, s string) (value.Value, bool) {
 	case value.Timestamp:
 		return parseTimestamp(s)
 	case value.TimestampTZ:
-		local, isUTC := strings.CutSuffix(s, "+00") // the connection's zone is UTC
+		local, isUTC := strings.CutSuffix(s, "+00") // the zone of a connection to PostgreSQL is UTC
+		if !isUTC {
+			local, isUTC = strings.CutSuffix(s, "Z")
+		}
 		v, ok := parseTimestamp(local)
 		return v, ok && isUTC
 	case value.Text:
 		return value.Value{S: s}, isCanonicalText(t, s)
 	}
 	return value.Null, false
+}
+
+// parseUsualJSON is like [ParseUsual] for a JSON value other than null. The value is that of [value.FromJSON].
+func parseUsualJSON(t *value.Type, member string) (value.Value, bool) {
+	switch {
+	case t.Kind.IsNumber() && member[0] != '"':
+		return ParseUsual(t, member)
+	case t.Kind == value.Bool:
+		return value.OfBool(member == "true"), member == "true" || member == "false"
+	case t.Kind == value.JSON:
+		return value.Value{S: member}, true
+	case member[0] != '"':
+		return value.Null, false
+	}
+
+	// Among the usual spellings, only a text can have an escape.
+	text := member[1 : len(member)-1]
+	if t.Kind == value.Text && strings.IndexByte(text, '\\') >= 0 {
+		return value.Null, false
+	}
+	return ParseUsual(t, text)
+}
+
+// isClearlyValid reports whether a JSON value other than null is valid for t, if its length and characters show that.
+func isClearlyValid(t *value.Type, member string) bool {
+	switch t.Kind {
+	case value.Text: // any other JSON value is read as its spelling
+		return t.Subtype == value.PlainText && (t.Precision == 0 || len(member) <= t.Precision)
+	case value.SmallInt:
+		return len(member) < len("32767") && hasOnly(member, isInInteger)
+	case value.Int:
+		return len(member) < len("2147483647") && hasOnly(member, isInInteger)
+	case value.BigInt:
+		return len(member) <= maxDigits && hasOnly(member, isInInteger)
+	case value.Real, value.Double:
+		const maxRealDigits = 38
+		return len(member) <= maxRealDigits && hasOnly(member, isInDecimal)
+	}
+	return false
+}
+
+func isInInteger(c byte) bool { return c-'0' <= 9 || c == '-' }
+func isInDecimal(c byte) bool { return isInInteger(c) || c == '.' }
+
+func hasOnly(s string, accepts func(byte) bool) bool {
+	for i := range len(s) {
+		if !accepts(s[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // maxDigits is the number of digits that always fit in an int64.
@@ -116,7 +170,7 @@ func parseDate(s string) (value.Value, bool) {
 }
 
 func parseTimestamp(s string) (value.Value, bool) {
-	if len(s) < len("2026-01-02 03:04:05") || s[10] != ' ' || s[13] != ':' || s[16] != ':' {
+	if len(s) < len("2026-01-02 03:04:05") || s[10] != ' ' && s[10] != 'T' || s[13] != ':' || s[16] != ':' {
 		return value.Null, false
 	}
 	date, ok := parseDate(s[:10])

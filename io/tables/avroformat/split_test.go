@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
@@ -238,6 +241,38 @@ func TestSplitRecordsGiveTheRowsAndErrorsOfTheirJSON(t *testing.T) {
 	}
 	if valid < schemaCount*recordCount/5 {
 		t.Errorf("only %d records are valid", valid)
+	}
+}
+
+func TestOnlyASchemaThatNeedsNoResolutionIsSplit(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	registry.SeedSchema("t-value", 1, 1, sr.Schema{Schema: `{"type": "record", "name": "R", "fields": [{"name": "n", "type": "long"}]}`})
+	client, err := sr.NewClient(sr.URLs(registry.URL()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := schemas.Decoder{Registry: schemas.NewRegistry(client, schemas.Format(Format()), schemas.Options{})}
+	data := []byte{0, 0, 0, 0, 1, 2}
+
+	for _, c := range []struct {
+		column  value.Field
+		isSplit bool
+	}{
+		{value.Field{Name: "n", Type: value.BigInt.Type()}, true},
+		{value.Field{Name: "N", Type: value.BigInt.Type()}, false},
+		{value.Field{Name: "n", Type: value.Bool.Type()}, false},
+	} {
+		reader := &schemas.Reader{Columns: func() []schemas.Column { return []schemas.Column{{Field: c.column}} }}
+		if _, err := d.JSON(t.Context(), data); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Resolve(t.Context(), reader); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, isSplit := d.Split(data, reader); isSplit != c.isSplit {
+			t.Errorf("column %v: Split reports %v", c.column, isSplit)
+		}
 	}
 }
 

@@ -41,9 +41,10 @@ func (k *keeper) adjust() {
 	if k.isStopped {
 		return
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	debug.SetGCPercent(percentFor(int64(live[0].Value.Uint64()), k.limit()))
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	metrics.Read(samples)
+	h := heap{live: int64(samples[0].Value.Uint64()), scanned: int64(samples[1].Value.Uint64())}
+	debug.SetGCPercent(h.percentFor(k.limit()))
 
 	// The next collection frees this object. It has a pointer, so that it shares no allocation with others.
 	runtime.AddCleanup(new(*byte), (*keeper).adjust, k)
@@ -56,9 +57,18 @@ func (k *keeper) stop() {
 	debug.SetGCPercent(defaultPercent)
 }
 
-func percentFor(live, limit int64) int {
-	if live <= limit/2 {
+// A heap has the sizes after a collection, in bytes. The scanned part of the live objects is the one with pointers.
+type heap struct{ live, scanned int64 }
+
+// minGarbageBytes spreads the fixed cost of a collection.
+const minGarbageBytes = 48 << 20
+
+func (h heap) percentFor(limit int64) int {
+	if h.live == 0 {
 		return defaultPercent
 	}
-	return int(max(minPercent, (limit-live)*100/live))
+
+	// Buffers without pointers add almost nothing to the cost of a collection, so they are no reason to postpone it.
+	garbage := min(limit-h.live, minGarbageBytes+2*h.scanned)
+	return int(min(max(garbage*100/h.live, minPercent), defaultPercent))
 }

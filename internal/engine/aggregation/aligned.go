@@ -49,6 +49,7 @@ type alignedWindowOp struct {
 
 	windows, slices  []model.Window // scratch
 	mergeScratch     *backend.Table // scratch
+	spilledScratch   *backend.Table // for the keys of spilledFiring; mergeScratch, unless groups are spooled (spool.go)
 	meta             model.Meta     // metadata of the pane being fired
 	currentFiringKey firingKey
 	batch            *paneBatch // nil until a window fires in batches
@@ -147,6 +148,7 @@ func newAlignedWindowOp(op *engine.Op, w *model.Windowing, acc aggregator, ports
 	g.unfiredSlices.BeforeMerge = g.setCurrentWindow // otherwise a panic would be attributed to the last element, which might be quarantined
 	keys, values := accs()
 	g.mergeScratch = backend.OpenTable(nil, backend.Declaration{}, keys, values)
+	g.spilledScratch = g.mergeScratch
 	g.runningTotal = newSlidingTotal(&g.acc, w.Strategy.Lateness > 0)
 	g.blocks = newSlidingBlocks(g)
 	return g
@@ -415,11 +417,13 @@ func (g *alignedWindowOp) dropFinishedSlices(w model.Window) {
 	g.clearMergedSlices()
 }
 
-func (g *alignedWindowOp) clearMergedSlices() {
+func (g *alignedWindowOp) clearMergedSlices() { g.clearScratch(g.mergeScratch) }
+
+func (g *alignedWindowOp) clearScratch(t *backend.Table) {
 	if g.acc.reusesAccumulators {
-		g.mergeScratch.ClearForReuse()
+		t.ClearForReuse()
 	} else {
-		g.mergeScratch.Clear()
+		t.Clear()
 	}
 }
 

@@ -54,10 +54,10 @@ func addRecordToTable(ws *backend.Windows, t *backend.Table, row *slowPathRecord
 func (g *alignedWindowOp) fireNextKeys() {
 	w := g.spilledFiring.window
 	g.setCurrentWindow(w)
-	if g.spilledFiring.Next(g.mergeScratch) {
-		g.op.AddToStepWork(g.mergeScratch.Len())
-		g.fireOnTimePanes(w, g.mergeScratch, nil)
-		g.clearMergedSlices()
+	if g.spilledFiring.Next(g.spilledScratch) {
+		g.op.AddToStepWork(g.spilledScratch.Len())
+		g.fireOnTimePanes(w, g.spilledScratch, nil)
+		g.clearScratch(g.spilledScratch)
 		return
 	}
 	g.spilledFiring = spilledWindowIterator{}

@@ -6,6 +6,8 @@
 //     which also has the indexes that triggerOp uses for windows with many retained values.
 //   - triggerOp (trigger.go and most other files) aggregates with merging windows, other triggers or retractions.
 //
+// A GroupByKey may fire a group that is larger than memory (spool.go).
+//
 // A sender may pre-aggregate its elements (lift.go, preaggregate.go). The operators refer to keys and accumulators by table
 // index ([backend.Entry]), and share the generic code in typed.go and the stored forms in saved.go.
 //

@@ -174,6 +174,8 @@ type Evaluator struct {
 	SharesOrder bool
 
 	calls []boundWindowCall
+	// followsPosition is set if the last of Columns is a position.
+	followsPosition bool
 }
 
 type boundWindowCall struct {
@@ -228,6 +230,7 @@ func NewEvaluator(ch *expr.Checker, calls []*WindowCall, keys []SortKey, columns
 func (e *Evaluator) FollowPosition(position *expr.Expr) {
 	column := len(e.Columns)
 	e.Columns = append(slices.Clip(e.Columns), position)
+	e.followsPosition = true
 	e.Compare = func(a, b value.Row) int {
 		if order := e.Peers(a, b); order != 0 {
 			return order
@@ -238,6 +241,27 @@ func (e *Evaluator) FollowPosition(position *expr.Expr) {
 		return cmp.Compare(a, b)
 	}
 }
+
+// AppendSortKey appends the sort key of a row. Followed by their rows, such keys have the order of Compare, and none is a
+// proper prefix of another.
+func (e *Evaluator) AppendSortKey(key []byte, row value.Row) []byte {
+	for i := range e.Order {
+		o := &e.Order[i]
+		key = o.AppendKey(key, row.Get(o.Column))
+	}
+	if !e.followsPosition {
+		return key
+	}
+
+	position := row.GetOptional(len(e.Columns) - 1).S
+	key = textOrder.AppendKey(key, value.Value{S: position})
+	if position == "" { // a row that lacks the column can be a prefix of one in which it is NULL
+		key = textOrder.AppendKey(key, value.Value{S: string(row)})
+	}
+	return key
+}
+
+var textOrder = value.Order{Type: value.Text.Type()}
 
 // NeedsWholePartition reports whether [Evaluator.Append] must receive all rows of a partition at once.
 func (e *Evaluator) NeedsWholePartition() bool {

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/internal/sql/aggregate"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
+	"github.com/millrace/millrace/internal/sql/partition"
 	"github.com/millrace/millrace/internal/sql/physical"
 	"github.com/millrace/millrace/internal/sql/value"
 	"github.com/millrace/millrace/model"
@@ -51,17 +53,61 @@ func (b *builder) overPartitions(n *physical.Node, o *physical.Over, rows model.
 		opts = append(opts, b.lateRows(o.Partition, e.Columns)...)
 	}
 	var sorted model.PCollection[model.KV[value.Row, []value.Row]]
-	if o.Top > 0 {
+	switch {
+	case o.Top > 0:
 		first := transforms.Top(int(o.Top), func(a, b value.Row) int { return e.Compare(b, a) })
 		sorted = transforms.CombinePerKey(rows, first, opts...)
-	} else {
+	case o.Retracts():
+		// The state has the whole partition in memory at each change, so an external sort would save nothing.
 		sorted = sortGroups(b, transforms.GroupByKey(rows, opts...), e)
+	default:
+		return b.overFinalGroups(transforms.GroupByKey(rows, opts...), e)
 	}
 	evaluated := transforms.Do(sorted, func(_ context.Context, group model.Element[model.KV[value.Row, []value.Row]], out transforms.Output[Pair]) error {
-		e.Evaluate(group.Value.Value, func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) })
+		e.Evaluate(group.Value.Value, emitterTo(out))
 		return nil
 	}, b.names.Named("over"))
 	return ignoringMeta(evaluated)
+}
+
+// A finalGroup has the sorted rows of a small partition, or the unsorted rows of a large one.
+type finalGroup struct {
+	sorted   []value.Row
+	unsorted iter.Seq[value.Row]
+}
+
+// overFinalGroups computes the functions from partitions that are emitted once, and need not fit in memory.
+func (b *builder) overFinalGroups(groups model.PCollection[model.KV[value.Row, iter.Seq[value.Row]]], e *aggregate.Evaluator) model.PCollection[Pair] {
+	budget := partition.BudgetWithin(b.memory())
+	aggregation.InstallSpooling[value.Row](checked(groups).Collection().Producer, aggregation.Spooling[value.Row]{
+		MaxBytes: budget.MaxBytes(),
+		Size:     partition.Size,
+		NewSpool: func() aggregation.Spool[value.Row] { return partition.NewSpool() },
+	})
+
+	// The names and kinds of these transforms are part of the stored graph.
+	sorted := transforms.Map(groups, func(g model.KV[value.Row, iter.Seq[value.Row]]) finalGroup {
+		rows, fits := budget.Collect(g.Value)
+		if !fits {
+			return finalGroup{unsorted: g.Value}
+		}
+		slices.SortFunc(rows, e.Compare)
+		return finalGroup{sorted: rows}
+	}, b.names.Named("sort"))
+	evaluated := transforms.Do(sorted, func(_ context.Context, group model.Element[finalGroup], out transforms.Output[Pair]) error {
+		if group.Value.unsorted != nil {
+			partition.SortAndEvaluate(e, budget, group.Value.unsorted, emitterTo(out))
+		} else {
+			e.Evaluate(group.Value.sorted, emitterTo(out))
+		}
+		return nil
+	}, b.names.Named("over"))
+	return ignoringMeta(evaluated)
+}
+
+// emitterTo returns the function that emits a row with its results.
+func emitterTo(out transforms.Output[Pair]) func(row, results value.Row) {
+	return func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) }
 }
 
 func sortGroups(b *builder, groups model.PCollection[model.KV[value.Row, iter.Seq[value.Row]]], e *aggregate.Evaluator) model.PCollection[model.KV[value.Row, []value.Row]] {

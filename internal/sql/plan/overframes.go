@@ -31,7 +31,7 @@ func (f frames) Cells() []state.Cell { return []state.Cell{f.partition} }
 
 func (f frames) Process(_ context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
 	p := f.partition.Get(k)
-	emit := func(row, results value.Row) { out.Emit(Pair{Key: row, Value: results}) }
+	emit := emitterTo(out)
 	if f.onlyRanks {
 		f.evaluator.Rank(&p, k.Value, emit)
 	} else {

@@ -26,6 +26,7 @@ const DefaultBudget = 1 << 30
 // collector needs the other half.
 type Memory struct {
 	budget          int64
+	isSoft          bool // see NewSoftMemory
 	waiting, tables atomic.Int64
 
 	mu      sync.Mutex
@@ -35,6 +36,17 @@ type Memory struct {
 
 // NewMemory returns a Memory with the given budget in bytes. 0 means 1 GiB.
 func NewMemory(budget int64) *Memory { return &Memory{budget: cmp.Or(budget, DefaultBudget)} }
+
+// NewSoftMemory is like NewMemory, but rows that cannot be written to the temporary file stay in memory. It suits a job that
+// may run where there is no temporary storage.
+func NewSoftMemory(budget int64) *Memory {
+	m := NewMemory(budget)
+	m.isSoft = true
+	return m
+}
+
+// Budget returns the budget in bytes.
+func (m *Memory) Budget() int64 { return m.budget }
 
 // Reserve takes bytes for a table from the budget, and reports whether they were available.
 func (m *Memory) Reserve(bytes int64) bool { return m.take(&m.tables, bytes) }
@@ -95,24 +107,39 @@ func (m *Memory) put(b []byte) chunk {
 	if m.take(&m.waiting, int64(len(b))) {
 		return chunk{data: string(b), size: len(b)}
 	}
-	file, offset := m.allocate(len(b))
-	_, err := file.WriteAt(b, offset)
+	offset, err := m.write(b)
+	if err != nil && m.isSoft {
+		m.waiting.Add(int64(len(b)))
+		return chunk{data: string(b), size: len(b)}
+	}
 	check(err)
 	return chunk{offset: offset, size: len(b)}
 }
 
+// write adds bytes to the file.
+func (m *Memory) write(b []byte) (offset int64, err error) {
+	file, offset, err := m.allocate(len(b))
+	if err != nil {
+		return 0, err
+	}
+	_, err = file.WriteAt(b, offset)
+	return offset, err
+}
+
 // allocate returns a part of the file that no other chunk uses.
-func (m *Memory) allocate(size int) (file *tempfile.File, offset int64) {
+func (m *Memory) allocate(size int) (file *tempfile.File, offset int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.file == nil {
 		created, err := tempfile.Create("spill")
-		check(err)
+		if err != nil {
+			return nil, 0, err
+		}
 		m.file = created
 	}
 	offset = m.written
 	m.written += int64(size)
-	return m.file, offset
+	return m.file, offset, nil
 }
 
 // read returns the bytes of a chunk.

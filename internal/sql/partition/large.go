@@ -29,15 +29,24 @@ func Size(row value.Row) int64 { return int64(len(row)) + int64(unsafe.Sizeof(ro
 
 // Collect returns the rows of a partition, unless it is large.
 func (b Budget) Collect(rows iter.Seq[value.Row]) (all []value.Row, fits bool) {
-	var bytes int64
-	for row := range rows {
-		bytes += Size(row)
-		if bytes > b.MaxBytes() {
-			return nil, false
-		}
-		all = append(all, row)
+	// A range loop would allocate each of its variables, which matters for partitions of a few rows.
+	c := collector{bytesLeft: b.MaxBytes()}
+	rows(c.add)
+	if c.bytesLeft < 0 {
+		return nil, false
 	}
-	return all, true
+	return c.rows, true
+}
+
+type collector struct {
+	rows      []value.Row
+	bytesLeft int64
+}
+
+func (c *collector) add(row value.Row) (fits bool) {
+	c.rows = append(c.rows, row)
+	c.bytesLeft -= Size(row)
+	return c.bytesLeft >= 0
 }
 
 // SortAndEvaluate sorts the rows of a partition externally, and emits each with its results.

@@ -2,12 +2,19 @@ package sqlanswers
 
 import (
 	"log/slog"
+	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/streamsql"
+	"github.com/millrace/millrace/testing/internal/onkafka"
+	"github.com/millrace/millrace/testing/simulate"
+	"github.com/millrace/millrace/transforms"
 )
 
 // A stored job whose partitions exceed its budget must have the answers of one that sorts them in memory.
@@ -43,5 +50,51 @@ func TestLargePartitionsOfAStoredJobEqualSmallOnes(t *testing.T) {
 				t.Errorf("error %v\ngot:\n%.500s\nwant:\n%.500s", err, got, want)
 			}
 		})
+	}
+}
+
+type reading struct {
+	ID, Level int
+	At        model.Timestamp
+}
+
+// overInWindows adds window functions over a stream with three windows. A budget of 0 sorts them in memory.
+func overInWindows(p *model.Pipeline, budget int64) model.PCollection[string] {
+	var stream simulate.Stream[reading]
+	for id := range 150 {
+		at := model.Timestamp(0).Add(time.Duration(id) * time.Second)
+		stream.Events = append(stream.Events, simulate.At(at, reading{id, id * 7 % 11, at}))
+	}
+	const sql = `SELECT concat_ws(' ', id, row_number() OVER w, sum(id) OVER w, lead(id) OVER w)
+		FROM TUMBLE(readings, at, INTERVAL '1' MINUTE) WINDOW w AS (PARTITION BY window_start ORDER BY level)`
+	readings := streamsql.From("readings", transforms.Read(p, stream, model.Name("readings")), streamsql.EventTime("at"))
+	return streamsql.Query[string](p, "q", sql, readings, func(s *script.Session) { s.Memory = spill.NewMemory(budget) })
+}
+
+func TestLargePartitionsOfWindowsSurviveCrashes(t *testing.T) {
+	inMemory := func(p *model.Pipeline) { simulate.Output(overInWindows(p, 0)) }
+	external := func(p *model.Pipeline) { simulate.Output(overInWindows(p, tinyBudget)) }
+	simulate.Run(t, inMemory, simulate.Upgrade(external), simulate.Seeds(20))
+}
+
+func TestLargePartitionsOfWindowsOnKafka(t *testing.T) {
+	t.Setenv("MILLRACE_TEST_SPILL", "1")
+	linesWith := func(budget int64) (lines []string) {
+		var p model.Pipeline
+		var mu sync.Mutex
+		transforms.ForEach(overInWindows(&p, budget), func(line string) {
+			mu.Lock()
+			defer mu.Unlock()
+			lines = append(lines, line)
+		})
+		if _, err := onkafka.Run(t.Context(), &p); err != nil {
+			t.Fatal(err)
+		}
+		slices.Sort(lines)
+		return lines
+	}
+	got, want := linesWith(tinyBudget), linesWith(0)
+	if len(want) != 150 || !slices.Equal(got, want) {
+		t.Errorf("got %q\nwant %q", got, want)
 	}
 }

@@ -93,3 +93,57 @@ func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
 		t.Errorf("the group has %d values, in order: %t; %v", len(got), slices.IsSorted(got), op.Err())
 	}
 }
+
+func TestARestoreReadsTheChunksOfHugeGroupsOnlyToFireThem(t *testing.T) {
+	const keys, values, memory = 3, 3_000_000, 1 << 30 // each value takes 8 bytes
+	spec, disk := NewGroupByKey(&GroupSpec[int, float64]{Hash: operatortest.HashInt}), backendtest.New()
+	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, float64]](), Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: operatortest.TenTicks}}}
+	node := &model.Node{Name: "Group", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
+	got := map[int][]float64{}
+	collect := engine.Emit[model.KV[int, iter.Seq[float64]]](func(_ *model.Meta, g *model.KV[int, iter.Seq[float64]]) { got[g.Key] = slices.Collect(g.Value) })
+
+	g := spec.Receiver(engine.NewStandaloneOp(node, engine.Config{Store: disk.Open(memory)}), [][]any{{collect}})
+	want := map[int][]float64{}
+	var batch engine.Records[engine.Record[int, float64]]
+	for i := range values {
+		key := i * keys / values
+		want[key] = append(want[key], float64(i))
+		batch.Rows = append(batch.Rows, engine.Record[int, float64]{Hash: operatortest.HashInt(&key), Key: key, Window: model.Window{End: 10}, N: 1, Part: float64(i)})
+		if len(batch.Rows) == 1000 {
+			g.Receive(0, &batch)
+			batch.Reset()
+		}
+	}
+	disk.Freeze()
+	disk.Save(t, 1<<30, false)
+
+	largeChunks := 0
+	for _, value := range disk.Durable {
+		if len(value) > 1<<20 {
+			largeChunks++
+		}
+	}
+	if largeChunks > keys {
+		t.Errorf("%d chunks are large, although only the first one of each key should be", largeChunks)
+	}
+
+	store := disk.Open(memory)
+	op := engine.NewStandaloneOp(node, engine.Config{Store: store})
+	g = spec.Receiver(op, [][]any{{collect}})
+	disk.Scans = 0
+	if err := store.Load(backendtest.SortedEntries(disk.Now, new(int)), backendtest.NeverCanceled); err != nil {
+		t.Fatal(err)
+	}
+	for range 100 {
+		store.PreloadSpilled()
+	}
+	if disk.Scans > keys+1 {
+		t.Errorf("loading %d keys took %d scans", keys, disk.Scans)
+	}
+
+	g.Hooks().Restore(model.MinTimestamp, 0)
+	g.Advance(0, model.MaxTimestamp)
+	if op.Err() != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the groups differ from their input; the error is %v", op.Err())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 )
 
 // A restore finds out which spillable windows exist, but leaves their entries to be loaded on demand. While memory is
@@ -110,6 +111,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 	k := t.Keys.scratch()
 	rest, err := p.state.keyCoder.Decode(key[keyGroupBytes:], k)
 	if err == nil && len(rest) == chunkNumberBytes {
+		r.skipUnreadValueChunks()
 		return len(key) + len(value)
 	}
 	if err = checkConsumed(rest, err); err != nil {
@@ -164,6 +166,15 @@ func (r *storedEntryReader) discardReadAhead() {
 	}
 }
 
+// skipUnreadValueChunks follows a value chunk. If that ends the buffer, the next scan starts after the chunks of its entry.
+func (r *storedEntryReader) skipUnreadValueChunks() {
+	if r.readAheadPos < len(r.readAheadBuf.puts) || r.resumeKey == nil {
+		return
+	}
+	number := r.resumeKey[len(r.resumeKey)-1-chunkNumberBytes:] // the chunk's key, and a zero byte
+	binary.BigEndian.PutUint32(number, math.MaxUint32)
+}
+
 func (r *storedEntryReader) readAhead() bool {
 	c, b := r.table.state, &r.readAheadBuf
 	if r.resumeKey == nil || c.spillErr != nil {
@@ -178,7 +189,7 @@ func (r *storedEntryReader) readAhead() bool {
 		mid := len(b.bytes)
 		b.bytes = append(b.bytes, value...)
 		b.puts = append(b.puts, putSpan{byteSpan{start, mid}, byteSpan{mid, len(b.bytes)}})
-		if len(b.bytes)+len(b.puts)*c.windowPrefixLen() >= r.readAheadBytes {
+		if r.isFull() {
 			r.resumeKey = append(bytes.Clone(key), 0)
 			break
 		}
@@ -188,4 +199,16 @@ func (r *storedEntryReader) readAhead() bool {
 		b.puts = b.puts[:0]
 	}
 	return len(b.puts) > 0
+}
+
+// isFull reports whether enough entries have been read ahead. Starting a scan reads an entry from each overlapping table,
+// so large entries get a larger buffer.
+func (r *storedEntryReader) isFull() bool {
+	const fewEntries = 8
+	b := &r.readAheadBuf
+	size := len(b.bytes) + len(b.puts)*r.table.state.windowPrefixLen()
+	if len(b.puts) < fewEntries {
+		return size >= fewEntries*r.readAheadBytes
+	}
+	return size >= r.readAheadBytes
 }

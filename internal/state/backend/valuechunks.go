@@ -127,16 +127,25 @@ func (p *spillableWindows) recordSavedEntry(t *Table, i Entry, c *Changes) {
 }
 
 // recordSampledSize records the sampled size of an entry. It schedules the next sample early enough that, at the
-// current growth rate, no value grows by more than immediateValueChunkThreshold in between.
+// current growth rate, no value grows by more than a value chunk in between.
 func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 	if !p.kind.Appends {
 		return
 	}
 	d, m := p.state.Store, &p.sizeEstimator
-	m.elementsUntilSample = min(m.elementsUntilSample, int64(float64(d.immediateValueChunkThreshold())/max(1, m.meanBytesPerElement)))
-	if size >= d.immediateValueChunkThreshold() {
-		p.largeEntries, p.hasOversizedEntry = append(p.largeEntries, largeEntry{t, i}), true
+
+	// A value with chunks has left memory anyway. A scan holds a chunk from each overlapping table, so small ones cost less.
+	chunkBytes := d.immediateValueChunkThreshold()
+	isOversized := size >= chunkBytes
+	if (t.valueChunkCounts[i] > 0 || isOversized) && !d.commitPending {
+		chunkBytes = d.residentValueChunkThreshold()
 	}
+
+	m.elementsUntilSample = min(m.elementsUntilSample, int64(float64(chunkBytes)/max(1, m.meanBytesPerElement)))
+	if size >= chunkBytes {
+		p.largeEntries = append(p.largeEntries, largeEntry{t, i})
+	}
+	p.hasOversizedEntry = p.hasOversizedEntry || isOversized
 }
 
 // ScheduleAppendedDataAsValueChunks applies to values that are already saved in chunks. It makes the next eviction save

@@ -91,3 +91,23 @@ func TestARestartStartsNoNeedlessCompaction(t *testing.T) {
 		t.Errorf("the tables were %+v, and are %+v after a restart", before, after)
 	}
 }
+
+func TestAScanWritesATableOnlyIfItsRangeHasChanged(t *testing.T) {
+	s := openSynchronous(t)
+	if err := s.Apply(changes{puts: [][2]string{{"b", "value"}}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		start, end string
+		want       int // entries, and also tables
+	}{{"a", "b", 0}, {"c", "d", 0}, {"b", "c", 1}} {
+		e := s.Entries([]byte(c.start), []byte(c.end))
+		entries := 0
+		for e.Next() {
+			entries++
+		}
+		if err := e.Close(); err != nil || entries != c.want || len(s.stagedTablePaths) != c.want {
+			t.Errorf("[%s, %s) has %d entries, with %d tables and the error %v", c.start, c.end, entries, len(s.stagedTablePaths), err)
+		}
+	}
+}

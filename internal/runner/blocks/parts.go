@@ -37,6 +37,15 @@ func (t *Task) ProcessPart(b *DecodedBlock, limit int) error {
 	return t.encodeOutputBlocks(out)
 }
 
+// EncodeRest returns the data of a [Block] with the unprocessed records of b, which must not be used afterwards.
+func (t *Task) EncodeRest(b *DecodedBlock) ([]byte, error) {
+	rest := b.batch
+	if b.Done > 0 {
+		rest, _ = b.copyRecords(b.Done, b.Rows, nil)
+	}
+	return t.job.encodeAndRecycle(t.headNode(), b.port, rest)
+}
+
 // copyRecords copies the records in [from, to), and the rest of an atomic update that crosses to, into the empty batch
 // spare, which may be nil. It returns the batch and the end of the copied range.
 func (b *DecodedBlock) copyRecords(from, to int, spare any) (batch any, end int) {

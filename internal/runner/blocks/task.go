@@ -23,6 +23,8 @@ type Block struct {
 	Data []byte
 	// Rows is the number of records.
 	Rows int
+	// Decoded replaces Data if [Task.KeepsDecoded] has selected the block.
+	Decoded *DecodedBlock
 }
 
 // A Task executes one key group of a stage, or one reader of a source. It consumes record batches ([Block]) and
@@ -45,6 +47,9 @@ type Task struct {
 	Taken int64
 	// SendEarly, if set, takes the output while a block is still being processed, once there is much of it.
 	SendEarly func([]Block) error
+	// KeepsDecoded, if set, selects the stages whose blocks for the task's own key group are not encoded. It must not select
+	// a stage with side inputs.
+	KeepsDecoded func(stage int) bool
 	// Live is the size in bytes of the live state when the task was opened, without the log's overwritten and deleted values.
 	Live int
 	// snapshotHeader is the encoded logIdentity with which a full snapshot starts. pendingHeader is an encoded
@@ -330,17 +335,31 @@ func (t *Task) encodeOutputBlocks(at model.Timestamp) error {
 		if m.Batch == nil {
 			continue
 		}
-		to := t.job.Plan.Stages[e.Stage].Head
-		p := t.job.ports[portKey{to, m.Port}]
-		data, err := p.encode(m.Port, m.Batch)
-		if err != nil {
-			return fmt.Errorf("%v: %s: sending elements: %w", to.Site, to.Name, err)
+		b := Block{Stage: e.Stage, Group: e.Task, At: at, Rows: m.Rows}
+		if e.Task == t.keyGroup && t.KeepsDecoded != nil && t.KeepsDecoded(e.Stage) {
+			b.Decoded = &DecodedBlock{Rows: m.Rows, port: m.Port, batch: m.Batch}
+		} else {
+			var err error
+			b.Data, err = t.job.encodeAndRecycle(t.job.Plan.Stages[e.Stage].Head, m.Port, m.Batch)
+			if err != nil {
+				return err
+			}
 		}
-		m.Batch.(interface{ Reset() }).Reset()
-		p.Put(m.Batch)
-		t.outputBlocks = append(t.outputBlocks, Block{e.Stage, e.Task, at, data, m.Rows})
+		t.outputBlocks = append(t.outputBlocks, b)
 	}
 	return nil
+}
+
+// encodeAndRecycle returns the data of a [Block] for a port of an exchange, and returns the batch to its pool.
+func (j *Job) encodeAndRecycle(to *model.Node, port int, batch any) ([]byte, error) {
+	p := j.ports[portKey{to, port}]
+	data, err := p.encode(port, batch)
+	if err != nil {
+		return nil, fmt.Errorf("%v: %s: sending elements: %w", to.Site, to.Name, err)
+	}
+	batch.(interface{ Reset() }).Reset()
+	p.Put(batch)
+	return data, nil
 }
 
 // TakeOutputBlocks returns the blocks emitted since the last call, so that they can be sent before a long bundle ends.

@@ -38,7 +38,7 @@ type CommitBatch struct {
 	// Overflow holds the records to send before those in Sent.
 	Overflow *Overflow
 
-	broadcasts []frame
+	acks, broadcasts []frame
 }
 
 // A Snapshot is a key group's complete state as of a transaction.
@@ -87,14 +87,15 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 	}
 	g.resetTransactionDeferral()
 	if g.needsAck {
-		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next.Offset))})
+		g.own.sentAck = g.next.Offset
+		p.acks = append(p.acks, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next.Offset))})
 	}
 	g.changelog.writeValue("next", g.next)
 	g.saveServers()
 	g.changelog.writeValue("unfinished", g.partialFrames)
 	g.writeTotals(totalsValueName, g.totals())
 	g.changelog.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))
-	isEmpty := len(g.changelog.entry) == 0 && len(p.broadcasts) == 0 && g.outgoingBytes == 0 && g.quarantined == nil
+	isEmpty := len(g.changelog.entry) == 0 && len(p.acks)+len(p.broadcasts) == 0 && g.outgoingBytes == 0 && g.quarantined == nil
 	g.needsAck, g.dirty, g.commitImmediately, g.outgoingBytes = false, false, false, 0
 	if isEmpty && !slices.ContainsFunc(g.stages, g.hasCommitToRetry) { // everything is already committed
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
@@ -115,6 +116,7 @@ func (g *Group) TakeCommitBatch(c CommitBatchOptions) (p *CommitBatch, err error
 
 // finishBundles ends the bundles of all stages, in topological order.
 func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
+	g.stepTime = 0
 	for _, s := range g.stages {
 		switch g.host.Enter(s.ID); {
 		case s.sinkBuf != nil:
@@ -123,6 +125,9 @@ func (g *Group) finishBundles(p *CommitBatch, last bool) (err error) {
 			err = g.finishTaskBundle(s)
 		}
 		if err != nil {
+			return err
+		}
+		if err := g.processOwnBlocks(); err != nil { // before the bundles of their stages end
 			return err
 		}
 		s.outputWatermark.completeness = g.completenessOf(s)
@@ -170,7 +175,9 @@ func (g *Group) finishTaskBundle(s *stage) error {
 	if err != nil {
 		return err
 	}
-	g.sendBlocks(s, result.Blocks)
+	if err := g.sendBlocks(s, result.Blocks); err != nil {
+		return err
+	}
 	g.saveDigests(s, result.Taps)
 	g.quarantined = append(g.quarantined, result.Quarantined...)
 	if s.reader == nil {

@@ -93,6 +93,7 @@ type Group struct {
 
 	failing *failingrows.Tracker
 	held    heldOutput
+	own     ownBlocks
 
 	// Contents of the next commit batch.
 	outgoingRecords   [][][]byte // records by key group
@@ -112,8 +113,9 @@ type stage struct {
 	reader  *sourceReader
 	sinkBuf *sinkBuffer
 
-	partSize int // number of received elements to process at once; see step.go
-	load     stageLoad
+	partSize      int // number of received elements to process at once; see step.go
+	load          stageLoad
+	ownBlockRoute ownBlockRoute
 
 	unsavedSideBytes int // size of the side inputs' blocks since the last commit batch; see sidelimit.go
 
@@ -162,6 +164,7 @@ func (g *Group) open() error {
 	if err := errors.Join(g.restoreServers(), g.restoreFailingRows()); err != nil {
 		return err
 	}
+	g.own.sentAck = g.next.Offset
 	g.held.records = g.changelog.takeRestoredValue(heldRecordsValueName)
 	calls, err := g.takeImportedCalls()
 	if err != nil {
@@ -176,6 +179,7 @@ func (g *Group) open() error {
 	}
 	for _, s := range g.plan.Plan.Stages {
 		st := &stage{Stage: s, watermarksByKeyGroup: slices.Repeat([]watermarkStatus{initialWatermarkStatus}, g.plan.Groups), outputWatermark: initialWatermarkStatus, lastBroadcastWatermark: initialWatermarkStatus, propagatedWatermark: initialWatermarkStatus.Mark, ranSinceCommitBatch: true}
+		st.ownBlockRoute.ackBeforeBlock = g.own.sentAck // the partition may have blocks of earlier owners
 		g.stages = append(g.stages, st)
 		if b := g.changelog.takeRestoredValue(st.valueName("marks")); b != nil {
 			rest, err := decodeWatermarkStatuses(b, st.watermarksByKeyGroup)
@@ -229,8 +233,11 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	if err != nil {
 		return err
 	}
+	s.task.KeepsDecoded = func(to int) bool { return g.mayKeepBlocks(s.Stage, g.plan.Plan.Stages[to]) }
 	s.task.SendEarly = func(list []blocks.Block) error {
-		g.sendBlocks(s, list)
+		if err := g.sendBlocks(s, list); err != nil {
+			return err
+		}
 		return g.limitResidentOutput()
 	}
 	return nil
@@ -287,13 +294,16 @@ func (g *Group) ProcessRecordAt(offset int64, record []byte, now model.Timestamp
 	g.now, g.dirty, g.stepTime, g.remainingFraction = max(g.now, now), true, 0, 0
 	err := g.processRecord(record)
 	if err == errStepEnded {
-		return nil
+		return g.processOwnBlocks()
 	}
 	g.next = inputPosition{Offset: offset + 1}
 	if errors.Is(err, errUnreadableRecord) {
 		return fmt.Errorf("decoding the record at offset %d of partition %d: %w", offset, g.index, err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return g.processOwnBlocks()
 }
 
 func (g *Group) processRecord(record []byte) error {
@@ -350,7 +360,11 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 		g.commitImmediately = g.commitImmediately || g.needsAck
 		return nil
 	case f.kind == ackFrame && len(f.body) == 8 && f.number < g.plan.Groups:
-		g.host.Taken(f.number, int64(binary.BigEndian.Uint64(f.body)))
+		offset := int64(binary.BigEndian.Uint64(f.body))
+		if f.number == g.index {
+			g.own.returnedAck = offset
+		}
+		g.host.Taken(f.number, offset)
 		return nil
 	case f.kind == epochFrame && len(f.body) == 8:
 		g.receiveLoadEpoch(decodeEpoch(f.body))
@@ -397,8 +411,8 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 	if as.err != nil {
 		return as.err
 	}
-	if from >= 0 && g.stages[from].watermarksByKeyGroup[sender].Idle {
-		if err := g.receiveWatermarkStatus(g.stages[from], sender, initialWatermarkStatus); err != nil {
+	if from >= 0 {
+		if err := g.activateSender(g.stages[from], sender); err != nil {
 			return err
 		}
 	}
@@ -408,6 +422,14 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 		defer release()
 	}
 	return g.processBlockInParts(s, as, data)
+}
+
+// activateSender marks a stage of a key group as active, because it has sent a block.
+func (g *Group) activateSender(from *stage, group int) error {
+	if !from.watermarksByKeyGroup[group].Idle {
+		return nil
+	}
+	return g.receiveWatermarkStatus(from, group, initialWatermarkStatus)
 }
 
 // receiveWatermarkStatus applies the watermark status of a stage in another key group.
@@ -486,26 +508,38 @@ func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
 		err = f(s.task)
 	}
 	if err == nil {
-		g.sendBlocks(s, s.task.TakeOutputBlocks())
+		err = g.sendBlocks(s, s.task.TakeOutputBlocks())
 	}
 	return err
 }
 
-func (g *Group) sendBlocks(from *stage, list []blocks.Block) {
+func (g *Group) sendBlocks(from *stage, list []blocks.Block) error {
 	if len(list) > 0 {
 		g.announceLackingOutput(from)
 	}
 	for _, b := range list {
-		f := frame{blockFrame, b.Stage, from.ID, b.Data}
-		if to := g.stages[b.Stage].sinkBuf; to != nil && to.bypassesShuffle {
-			to.blocks.add(g.plan.Fingerprint, f)
+		to := g.stages[b.Stage]
+		if to.sinkBuf != nil && to.sinkBuf.bypassesShuffle {
+			to.sinkBuf.blocks.add(g.plan.Fingerprint, frame{blockFrame, b.Stage, from.ID, b.Data})
 			g.outgoingBytes += len(b.Data)
 			continue
 		}
 		from.sentSinceCommitBatch = true
-		g.outgoingElements[b.Group] += int64(b.Rows)
-		g.sendFrame(b.Group, f)
+		if b.Group != g.index {
+			to.ownBlockRoute.isShuffled = true
+		}
+		if b.Decoded == nil {
+			g.sendBlock(from, b)
+		} else if err := g.keepBlock(from, b); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+func (g *Group) sendBlock(from *stage, b blocks.Block) {
+	g.outgoingElements[b.Group] += int64(b.Rows)
+	g.sendFrame(b.Group, frame{blockFrame, b.Stage, from.ID, b.Data})
 }
 
 func (g *Group) sendFrame(to int, f frame) {
@@ -516,12 +550,16 @@ func (g *Group) sendFrame(to int, f frame) {
 // FireTimers fires the processing-time timers that are due.
 func (g *Group) FireTimers(now model.Timestamp) error {
 	g.now = max(g.now, now)
+	g.stepTime = 0
 	for _, s := range g.stages {
 		if s.task != nil && s.reader == nil && s.task.NextProcessingTime() <= g.now {
 			if err := g.runTask(s, nil); err != nil {
 				return err
 			}
 		}
+	}
+	if err := g.processOwnBlocks(); err != nil {
+		return err
 	}
 	return g.checkFailingRows()
 }

@@ -56,29 +56,46 @@ func (g *Group) processBlockInParts(s *stage, as translatedStage, data []byte) e
 		if g.stepTime >= targetStepTime {
 			return errStepEnded
 		}
-		start, from := g.host.Clock(), g.next.Rows
-		err := g.runTask(s, func(t *blocks.Task) (err error) {
-			if g.openBlock.Rows == 0 {
-				if g.openBlock, err = t.DecodeBlock(data, as.coders); err != nil {
-					return err
-				}
-				if g.openBlock.Done = from; from < 0 || from > g.openBlock.Rows {
-					return MarkPermanent(fmt.Errorf("%w: the position %+v is outside its block", changelog.ErrCorrupt, g.next))
-				}
+		if g.openBlock.Rows == 0 {
+			if err := g.decodeOpenBlock(s, as, data); err != nil {
+				return err
 			}
-			return t.ProcessPart(&g.openBlock, max(1, s.partSize, g.batchSizeForRateLimits(s)))
-		})
-		if err != nil {
+		}
+		if err := g.processPart(s, &g.openBlock); err != nil {
 			return err
 		}
-		elapsed := g.host.Clock().Sub(start)
-		g.next.Rows, g.stepTime = g.openBlock.Done, g.stepTime+elapsed
-		s.adaptPartSize(g.next.Rows-from, elapsed)
+		g.next.Rows = g.openBlock.Done
 		if g.next.Rows == g.openBlock.Rows {
 			g.openBlock = blocks.DecodedBlock{}
 			return nil
 		}
 	}
+}
+
+// decodeOpenBlock decodes the block at the input position.
+func (g *Group) decodeOpenBlock(s *stage, as translatedStage, data []byte) (err error) {
+	g.host.Enter(s.ID)
+	g.openBlock, err = s.task.DecodeBlock(data, as.coders)
+	if err != nil {
+		return err
+	}
+	g.openBlock.Done = g.next.Rows
+	if g.next.Rows < 0 || g.next.Rows > g.openBlock.Rows {
+		return MarkPermanent(fmt.Errorf("%w: the position %+v is outside its block", changelog.ErrCorrupt, g.next))
+	}
+	return nil
+}
+
+// processPart processes the next part of a block, and adds its duration to the step.
+func (g *Group) processPart(s *stage, b *blocks.DecodedBlock) error {
+	start, from := g.host.Clock(), b.Done
+	err := g.runTask(s, func(t *blocks.Task) error {
+		return t.ProcessPart(b, max(1, s.partSize, g.batchSizeForRateLimits(s)))
+	})
+	elapsed := g.host.Clock().Sub(start)
+	g.stepTime += elapsed
+	s.adaptPartSize(b.Done-from, elapsed)
+	return err
 }
 
 // RemainingFraction returns the unprocessed fraction of the last step's record, estimated from the sizes of its blocks.

@@ -117,6 +117,13 @@ func (p *Plan) BroadcastRecords(arrived []int, parts []*CommitBatch, requestAck 
 			records = p.packFrame(records, broadcastSender, frame{watermarkFrame, s.ID, group, appendWatermarkStatuses(nil, initialWatermarkStatus)})
 		}
 	}
+
+	// Acknowledgements come first, so that the output that the watermarks release can stay in its key group; see ownblocks.go.
+	for _, part := range parts {
+		for _, f := range part.acks {
+			records = p.packFrame(records, broadcastSender, f)
+		}
+	}
 	for _, part := range parts {
 		for _, f := range part.broadcasts {
 			records = p.packFrame(records, broadcastSender, f)

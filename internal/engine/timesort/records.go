@@ -106,6 +106,9 @@ func (t *typedRecords[K, V, R]) receive(batch any) {
 			t.freeIndexes = t.freeIndexes[:last]
 			t.waiting[record.index] = rows[i]
 		} else {
+			if n := len(t.waiting); n == cap(t.waiting) { // append would grow a large slice by a quarter at a time
+				t.waiting = append(make([]R, 0, max(1, 2*n)), t.waiting...)
+			}
 			t.waiting = append(t.waiting, rows[i])
 		}
 		s.enqueue(h.at, h.window, record)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"reflect"
+	"strings"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/engine"
@@ -126,13 +127,17 @@ func addRemainingRowEmitter(c model.Input, edge rowAdapter, encode *coder.Untype
 	return last
 }
 
-// A singleTaskRouter routes all keys to one task. It prefixes each key with a number chosen so that the prefixed key
-// hashes to key group 0.
+// A singleTaskRouter routes all keys to one task. It prefixes each key with the lowest number for which the prefixed key
+// hashes to key group 0. Checkpoints store the prefixed keys.
 type singleTaskRouter struct {
-	hash        func(*string) uint64
-	prefixedKey []byte
-	text        string // aliases prefixedKey; a field, so that hashing it does not allocate
+	hash       func(*string) uint64
+	candidates []byte // routerCandidates prefixed keys of equal size
+	text       string // aliases one candidate; a field, so that hashing it does not allocate
 }
+
+// routerCandidates is the number of prefixed keys that a router tries in turn; a key needs about a hundred tries. Hashing
+// would stall on a single buffer, whose first byte has just been written.
+const routerCandidates = 8
 
 // newSingleTaskRouter returns nil unless isNeeded is set.
 func newSingleTaskRouter(isNeeded bool) *singleTaskRouter {
@@ -144,11 +149,22 @@ func newSingleTaskRouter(isNeeded bool) *singleTaskRouter {
 }
 
 func (g *singleTaskRouter) key(key []byte) string {
-	for n := uint64(0); ; n++ {
-		g.prefixedKey = append(binary.AppendUvarint(g.prefixedKey[:0], n), key...)
-		g.text = unsafe.String(&g.prefixedKey[0], len(g.prefixedKey)) // avoid a copy, because the loop tries about a hundred prefixes per key
-		if backend.KeyGroup(g.hash(&g.text), backend.DefaultKeyGroups) == 0 {
-			return string(g.prefixedKey)
+	for first := uint64(0); ; first += routerCandidates {
+		// The varints of 128 consecutive numbers differ only in their first byte.
+		if first%128 == 0 {
+			g.candidates = g.candidates[:0]
+			for n := range uint64(routerCandidates) {
+				g.candidates = append(binary.AppendUvarint(g.candidates, first+n), key...)
+			}
+		}
+
+		size := len(g.candidates) / routerCandidates
+		for at := 0; at < len(g.candidates); at += size {
+			g.text = unsafe.String(&g.candidates[at], size)
+			if backend.KeyGroup(g.hash(&g.text), backend.DefaultKeyGroups) == 0 {
+				return strings.Clone(g.text)
+			}
+			g.candidates[at] += routerCandidates
 		}
 	}
 }

@@ -63,8 +63,12 @@ func (c Config) verifiers() int {
 	return c.Parallelism
 }
 
-// maxTappedBytes returns the memory for the rows that mirrors have received since the last checkpoint.
-func (c Config) maxTappedBytes() int { return int(min(max(c.Memory/8, 4<<20), 1<<30)) }
+// maxTappedBytes returns the memory for the rows that mirrors have received since the last checkpoint. Filling it
+// forces a checkpoint, which writes all changed state, so a small budget gives it a larger share.
+func (c Config) maxTappedBytes() int {
+	smallShare := min(c.Memory/4, 16<<20)
+	return int(min(max(c.Memory/8, smallShare, 4<<20), 1<<30))
+}
 
 // logUpgrade logs how the pipeline differs from the restored checkpoint.
 func (d *directorySaver) logUpgrade() {

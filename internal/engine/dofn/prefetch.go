@@ -33,6 +33,9 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 		g.prefetcher.Checksum = checksum + g.packed.Prefetch(keys)
 		return
 	}
+
+	// Each loop branches only on memory that an earlier one has loaded. A mispredicted branch on a cache miss would
+	// otherwise discard the loads that follow it.
 	var buf [prefetch.BatchLen]*keyedWindow
 	windows := buf[:0]
 	for _, k := range keys {
@@ -44,11 +47,18 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 		checksum += int(w.window.Start) + int(w.number)
 	}
 	for _, w := range windows {
-		if r := w.timerState; r != nil && len(r.timers[0].items) > 0 {
-			checksum += r.timers[0].items[0].declarationIndex
+		for _, s := range g.cellStates(w) {
+			if s == nil { // compiled without a branch
+				checksum++
+			}
 		}
+		r := w.readTimersAndTTLs()
+		checksum += len(r.timers[0].items) + int(r.processingWakeup)
 	}
 	for _, w := range windows {
+		if timers := w.readTimersAndTTLs().timers[0].items; len(timers) > 0 {
+			checksum += timers[0].declarationIndex
+		}
 		for _, s := range g.cellStates(w) {
 			if s != nil && s.Empty() {
 				checksum++
@@ -58,16 +68,22 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 	g.prefetcher.Checksum = checksum
 }
 
-// prefetchDueKeys loads the keys whose timers or expirations come next into the CPU caches. It looks only near the top
-// of the heap and among the most recently decompressed queue entries, where most such keys are.
-func (g *keyedOp) prefetchDueKeys(q *timequeue.KeyQueue, now model.Timestamp) {
+// prefetchDueKeys loads the keys whose timers or expirations come next into the CPU caches. It returns the number of queue
+// entries after which it should be called again.
+func (g *keyedOp) prefetchDueKeys(q *timequeue.KeyQueue, now model.Timestamp) (covered int) {
+	upcoming, isSorted := q.Upcoming()
+	upcoming = upcoming[:min(len(upcoming), prefetch.BatchLen)]
 	g.prefetchBuf = g.prefetchBuf[:0]
-	for _, next := range [][]timequeue.QueuedKey{q.DecodedEntries, q.Items} {
-		for i := range next[:min(prefetch.BatchLen-len(g.prefetchBuf), len(next))] {
-			if next[i].At <= now {
-				g.prefetchBuf = append(g.prefetchBuf, next[i].Payload)
-			}
+	for i := range upcoming {
+		if upcoming[i].At <= now {
+			g.prefetchBuf = append(g.prefetchBuf, upcoming[i].Payload)
 		}
 	}
 	g.prefetch(g.prefetchBuf)
+	g.prefetcher.Checksum += backend.PrefetchKeys(g.keys.Keys, g.prefetchBuf)
+
+	if isSorted {
+		return len(upcoming)
+	}
+	return prefetch.BatchLen / 2
 }

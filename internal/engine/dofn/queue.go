@@ -26,6 +26,12 @@ func (h *timerHoldQueue) add(k backend.Entry, w model.Window, clock int, t *time
 	t.holdSeq = h.Heap.Add(t.outputTimestamp, w, holdingTimer{k, clock, t.declarationIndex, t.tag})
 }
 
+func (g *keyedOp) resetWakeupQueues() {
+	for c := range g.wakeupQueues {
+		g.wakeupQueues[c] = timequeue.KeyQueue{HeapLimit: timequeue.MaxHeapLen}
+	}
+}
+
 // scheduleWakeups queues w's next wakeup on each clock.
 func (g *keyedOp) scheduleWakeups(w *keyedWindow) {
 	for c := range g.wakeupQueues {

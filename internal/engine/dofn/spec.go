@@ -8,7 +8,6 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/internal/keywindows"
 	"github.com/millrace/millrace/internal/engine/internal/prefetch"
-	"github.com/millrace/millrace/internal/engine/internal/timequeue"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -200,7 +199,7 @@ func newKeyedOp(op *engine.Op, own *binding.Layout, order TimeOrder, keys backen
 	op.Owner = g
 	g.windows.Lists, g.windows.CellsPerWindow = keywindows.NewLists(g, w, false), len(layout.Specs)
 	g.keys = backend.OpenSpillable(op.Store(), op.DeclareState("cells", g.newCodec), keys, g, g, keyedEntrySize)
-	g.wakeupQueues[0].HeapLimit, g.wakeupQueues[1].HeapLimit = timequeue.MaxHeapLen, timequeue.MaxHeapLen
+	g.resetWakeupQueues()
 	g.keys.BeforeSave = g.prefetch
 	for _, spec := range layout.Specs {
 		if spec.TTL > 0 {

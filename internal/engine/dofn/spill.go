@@ -36,7 +36,8 @@ func (g *keyedOp) Clear(bool) {
 	if g.queuedPackedKeys = nil; g.packed != nil {
 		g.packed.Clear()
 	}
-	g.wakeupQueues, g.holds, g.call, g.cellIndexes = [2]timequeue.KeyQueue{}, timerHoldQueue{}, keyedCall{}, nil
+	g.resetWakeupQueues()
+	g.holds, g.call, g.cellIndexes = timerHoldQueue{}, keyedCall{}, nil
 }
 
 // DueAt implements [backend.SpillListener]. It returns when a key next has work due, and so must be reloaded.

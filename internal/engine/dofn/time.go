@@ -3,7 +3,6 @@ package dofn
 import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/internal/keywindows"
-	"github.com/millrace/millrace/internal/engine/internal/prefetch"
 	"github.com/millrace/millrace/internal/engine/internal/timequeue"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/binding"
@@ -15,10 +14,10 @@ import (
 // Advance implements [engine.Receiver]. It processes every window that is due at or before watermark.
 func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 	g.inputEnded = watermark >= g.lifetime.Expiry(model.GlobalWindow)
-	for n := 0; !g.op.Failed(); n++ {
+	for prefetched := 0; !g.op.Failed(); prefetched-- {
 		timequeue.LoadDueKeys(&g.wakeupQueues[binding.EventTime], g.keys, backend.EventTime, watermark)
-		if n%(prefetch.BatchLen/2) == 0 && g.shouldPrefetch() {
-			g.prefetchDueKeys(&g.wakeupQueues[binding.EventTime], watermark)
+		if prefetched <= 0 && g.shouldPrefetch() {
+			prefetched = g.prefetchDueKeys(&g.wakeupQueues[binding.EventTime], watermark)
 		}
 		if g.sides != nil && g.sides.blocksNextTimer(backend.EventTime, watermark) {
 			return

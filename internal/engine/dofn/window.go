@@ -131,9 +131,22 @@ func (g *keyedOp) mutableTimersAndTTLs(w *keyedWindow) *timersAndTTLs {
 	if n := len(g.freeTimersAndTTLs); n > 0 {
 		w.timerState, g.freeTimersAndTTLs = g.freeTimersAndTTLs[n-1], g.freeTimersAndTTLs[:n-1]
 	} else {
-		w.timerState = newTimersAndTTLs()
+		w.timerState = g.allocateTimersAndTTLs()
 	}
 	return w.timerState
+}
+
+// allocateTimersAndTTLs includes the memory of one timer if the DoFn declares any, because most windows have only one.
+func (g *keyedOp) allocateTimersAndTTLs() *timersAndTTLs {
+	if len(g.layout.Timers) == 0 {
+		return newTimersAndTTLs()
+	}
+	storage := &struct {
+		timersAndTTLs
+		first [1]timer
+	}{timersAndTTLs: *emptyTimersAndTTLs}
+	storage.timers[g.layout.Timers[0].Clock].items = storage.first[:0]
+	return &storage.timersAndTTLs
 }
 
 // scheduleTTLExpiry lowers w's next TTL expiry on the given clock to t.

@@ -1,6 +1,8 @@
 package timequeue
 
 import (
+	"math/bits"
+
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
 )
@@ -92,18 +94,38 @@ func (q *Heap[T]) down(i int) {
 		if firstChild >= len(h) {
 			return
 		}
-		c := firstChild
-		for j := firstChild + 1; j < min(firstChild+heapArity, len(h)); j++ {
-			if h[j].before(&h[c]) {
-				c = j
+
+		c, isDecided := firstChild, false
+		if firstChild+heapArity <= len(h) {
+			s := (*[heapArity]Entry[T])(h[firstChild:])
+			earliest := min(s[0].At, s[1].At, s[2].At, s[3].At)
+
+			// The earliest sibling is unpredictable, so it is found without a branch unless there is a tie.
+			matches := bit(s[0].At == earliest) | bit(s[1].At == earliest)<<1 | bit(s[2].At == earliest)<<2 | bit(s[3].At == earliest)<<3
+			c += bits.TrailingZeros(matches)
+			isDecided = matches&(matches-1) == 0
+		}
+		if !isDecided {
+			for j := c + 1; j < min(firstChild+heapArity, len(h)); j++ {
+				if h[j].before(&h[c]) {
+					c = j
+				}
 			}
 		}
+
 		if !h[c].before(&h[i]) {
 			return
 		}
 		h[i], h[c] = h[c], h[i]
 		i = c
 	}
+}
+
+func bit(b bool) uint {
+	if b {
+		return 1
+	}
+	return 0
 }
 
 // Retain keeps the entries for which keep returns true.

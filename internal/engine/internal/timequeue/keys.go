@@ -28,15 +28,17 @@ type QueuedKey = Entry[backend.Entry]
 // reused, so consumers must check each entry against its window.
 //
 // The earliest entry is always at the top of the heap. Later entries may be in the heap, in compressedBlocks, or in
-// DecodedEntries, the buffer of entries decoded from those blocks.
+// decodedEntries, the buffer of entries decoded from those blocks.
 type KeyQueue struct {
 	Heap[backend.Entry]
 	HeapLimit          int                 // maximum number of entries in the heap; 0 disables compression
-	DecodedEntries     []QueuedKey         // sorted, and earlier than all compressed entries; empty only if no compressed block exists
+	decodedEntries     []QueuedKey         // sorted, and earlier than all compressed entries; empty only if no compressed block exists
 	compressedBlocks   []compressedWakeups // compressed blocks, as a min-heap ordered by each block's first entry
-	entriesOutsideHeap int                 // total number of entries in DecodedEntries and compressedBlocks
+	entriesOutsideHeap int                 // total number of entries in decodedEntries and compressedBlocks
+	// addsUntilCompression suspends compression after an eviction; see RetainResidentKeys.
+	addsUntilCompression int
 
-	decodedBuf    []QueuedKey // backing array of DecodedEntries
+	decodedBuf    []QueuedKey // backing array of decodedEntries
 	encodeScratch []byte      // scratch
 }
 
@@ -51,26 +53,45 @@ func (q *KeyQueue) Len() int { return len(q.Items) + q.entriesOutsideHeap }
 
 // Add queues a window of key k, and returns the queue entry's sequence number.
 func (q *KeyQueue) Add(at model.Timestamp, w model.Window, k backend.Entry) uint32 {
-	if q.HeapLimit > 0 && len(q.Items) >= q.HeapLimit {
+	if q.addsUntilCompression > 0 {
+		q.addsUntilCompression--
+	} else if q.HeapLimit > 0 && len(q.Items) >= q.HeapLimit {
 		q.compressLatestWakeups()
 	}
 	return q.Heap.Add(at, w, k)
 }
 
-// PopDue removes and returns the first entry, if it is due at t.
-func (q *KeyQueue) PopDue(t model.Timestamp) (first QueuedKey, ok bool) {
-	if q.entriesOutsideHeap == 0 || q.Items[0].At > t {
-		return q.Heap.PopDue(t)
+// Upcoming returns entries that are probably popped soon, for prefetching. If isSorted is set, the first of them
+// follows the heap's top. Otherwise they are the heap, whose first entries are among its earliest.
+func (q *KeyQueue) Upcoming() (entries []QueuedKey, isSorted bool) {
+	if q.isSecondEntryDecoded() {
+		return q.decodedEntries, true
 	}
-	next := &q.DecodedEntries[0]
+	return q.Items, false
+}
+
+// isSecondEntryDecoded reports whether the successor of the heap's top is the first of decodedEntries.
+func (q *KeyQueue) isSecondEntryDecoded() bool {
+	if q.entriesOutsideHeap == 0 {
+		return false
+	}
 	for i := 1; i <= heapArity && i < len(q.Items); i++ {
-		if q.Items[i].before(next) {
-			return q.Heap.PopDue(t)
+		if q.Items[i].before(&q.decodedEntries[0]) {
+			return false
 		}
 	}
-	first, q.Items[0] = q.Items[0], *next
+	return true
+}
+
+// PopDue removes and returns the first entry, if it is due at t.
+func (q *KeyQueue) PopDue(t model.Timestamp) (first QueuedKey, ok bool) {
+	if q.EarliestTime() > t || !q.isSecondEntryDecoded() {
+		return q.Heap.PopDue(t)
+	}
+	first = q.Items[0]
+	q.Items[0] = q.decodedEntries[0]
 	q.entriesOutsideHeap--
-	if q.DecodedEntries = q.DecodedEntries[1:]; len(q.DecodedEntries) == 0 {
+	if q.decodedEntries = q.decodedEntries[1:]; len(q.decodedEntries) == 0 {
 		q.decompressEarliestWakeups()
 	}
 	return first, true
@@ -78,7 +99,7 @@ func (q *KeyQueue) PopDue(t model.Timestamp) (first QueuedKey, ok bool) {
 
 // compressLatestWakeups moves the latest three quarters of the heap's entries into a delta-encoded block.
 func (q *KeyQueue) compressLatestWakeups() {
-	q.addDeltaEncodedRun(q.DecodedEntries) // recompress the decoded entries, because the new block may begin before them
+	q.addDeltaEncodedRun(q.decodedEntries) // recompress the decoded entries, because the new block may begin before them
 	slices.SortFunc(q.Items, func(a, b QueuedKey) int {
 		if a.At != b.At {
 			return cmp.Compare(a.At, b.At)
@@ -131,7 +152,7 @@ func (p *compressedWakeups) dropFirst() bool {
 	return true
 }
 
-// decompressEarliestWakeups refills q.DecodedEntries by decoding the earliest entries of the compressed blocks.
+// decompressEarliestWakeups refills q.decodedEntries by decoding the earliest entries of the compressed blocks.
 func (q *KeyQueue) decompressEarliestWakeups() {
 	q.decodedBuf = q.decodedBuf[:0]
 	for len(q.decodedBuf) < decompressBatchSize && len(q.compressedBlocks) > 0 {
@@ -152,7 +173,7 @@ func (q *KeyQueue) decompressEarliestWakeups() {
 			h[i], h[c] = h[c], h[i]
 		}
 	}
-	q.DecodedEntries = q.decodedBuf
+	q.decodedEntries = q.decodedBuf
 }
 
 // Retain keeps the entries for which keep returns true. keep may change their times if it preserves their order.
@@ -161,7 +182,7 @@ func (q *KeyQueue) Retain(keep func(*QueuedKey) bool) {
 	if q.entriesOutsideHeap == 0 {
 		return
 	}
-	q.addDeltaEncodedRun(q.DecodedEntries)
+	q.addDeltaEncodedRun(q.decodedEntries)
 	blocks := q.compressedBlocks
 	q.compressedBlocks, q.entriesOutsideHeap = nil, 0
 	var kept []QueuedKey
@@ -179,16 +200,16 @@ func (q *KeyQueue) Retain(keep func(*QueuedKey) bool) {
 	if q.decompressEarliestWakeups(); q.entriesOutsideHeap == 0 {
 		return
 	}
-	q.push(q.DecodedEntries[0]) // it may now be the earliest entry
+	q.push(q.decodedEntries[0]) // it may now be the earliest entry
 	q.entriesOutsideHeap--
-	if q.DecodedEntries = q.DecodedEntries[1:]; len(q.DecodedEntries) == 0 {
+	if q.decodedEntries = q.decodedEntries[1:]; len(q.decodedEntries) == 0 {
 		q.decompressEarliestWakeups()
 	}
 }
 
-// RetainResidentKeys removes the queue entries of keys that are not in memory. It also disables compression of the
-// queue, because all compressed blocks would otherwise be rebuilt after every eviction.
+// RetainResidentKeys removes the queue entries of keys that are not in memory. That rebuilds all compressed blocks,
+// so compression is suspended until as many entries have been added as remain. Frequent evictions thus find no blocks.
 func (q *KeyQueue) RetainResidentKeys(keys *backend.Table) {
-	q.HeapLimit = 0
 	q.Retain(func(e *QueuedKey) bool { return keys.Has(e.Payload) })
+	q.addsUntilCompression = q.Len()
 }

@@ -43,6 +43,18 @@ func TestPackingPreservesOrder(t *testing.T) {
 				q.Retain(keep)
 				want.Retain(keep)
 			},
+			"look ahead": func(t *rapid.T) {
+				upcoming, isSorted := q.Upcoming()
+				if !isSorted {
+					return
+				}
+				second := upcoming[0]
+				q.PopDue(backend.Never)
+				want.PopDue(backend.Never)
+				if second != want.Items[0] {
+					t.Fatalf("the upcoming entry is %v, want %v", second, want.Items[0])
+				}
+			},
 			"": func(t *rapid.T) {
 				if q.Len() != len(want.Items) || q.Len() > 0 && q.Items[0] != want.Items[0] {
 					t.Fatalf("the queue has %d entries and the heap %v; want %v", q.Len(), q.Items, want.Items)
@@ -70,5 +82,24 @@ func TestManyWakeupsTakeFewBytes(t *testing.T) {
 		if e, _ := q.PopDue(backend.Never); e.At != at {
 			t.Fatalf("the next entry is %v, want the entry for %d", e, at)
 		}
+	}
+}
+
+func TestCompressionResumesAfterAnEviction(t *testing.T) {
+	const resident = 100
+	index := new(backend.Index[int])
+	keys := backend.OpenTable(nil, backend.Declaration{}, index, backend.NewSlab[int](nil))
+	q := KeyQueue{HeapLimit: 2 * resident}
+	for i := range resident {
+		k, _ := index.FindOrInsert(uint64(i), &i)
+		q.Add(model.Timestamp(i), model.GlobalWindow, k)
+	}
+	q.RetainResidentKeys(keys)
+
+	for i := range 10 * resident {
+		q.Add(model.Timestamp(i), model.GlobalWindow, 0)
+	}
+	if q.Len() != 11*resident || len(q.Items) > q.HeapLimit {
+		t.Errorf("%d of %d entries are in the heap, want at most %d of %d", len(q.Items), q.Len(), q.HeapLimit, 11*resident)
 	}
 }

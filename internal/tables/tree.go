@@ -1,6 +1,10 @@
 package tables
 
-import "github.com/millrace/millrace/internal/state/backend"
+import (
+	"reflect"
+
+	"github.com/millrace/millrace/internal/state/backend"
+)
 
 // A Tree is the [GroupIndex] of a combiner that cannot subtract a value. It is a tree of partial accumulators over the
 // group's list of values. A retraction leaves a hole and marks one path as stale, and the next pane recomputes that path.
@@ -136,15 +140,18 @@ func (t *Tree) Remove(g Group, _ int, v any) bool {
 		t.tally.change(t.At(g.Acc, i), -1)
 	}
 	t.updateBytes()
-	switch {
-	case i == None:
+	if i == None {
 		return false
-	case t.values.IsSparse():
+	}
+
+	// Up to half of the list is holes, which must not keep the memory that their values refer to.
+	reflect.ValueOf(t.At(g.Acc, i)).Elem().SetZero()
+	if t.values.IsSparse() {
 		t.Compact(g)
-	default:
-		for level, l := range t.levels {
-			l.stale[t.nodeAt(level, i)] = true
-		}
+		return true
+	}
+	for level, l := range t.levels {
+		l.stale[t.nodeAt(level, i)] = true
 	}
 	return true
 }

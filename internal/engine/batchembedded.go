@@ -31,15 +31,25 @@ func NewMigratingCoder(n *model.Node, c BatchCoder, stored func(cell string) []s
 		}
 		// Several state cells may share the same values, which must be migrated only once.
 		if recode, err := s.EmbeddedValueMigrator(parts[i].Types); recode != nil || err != nil {
-			return migratingCoder{c, recode}, err
+			return migratingCoder{c, "Value", recode}, err
 		}
 	}
 	return c, nil
 }
 
-// A migratingCoder decodes Records of KeyedElements and migrates their embedded values.
+// NewConvertingCoder wraps c, which decodes the elements for an aggregation without combiner lifting. It passes a pointer to
+// each value to convert.
+func NewConvertingCoder(c BatchCoder, convert func(v any)) BatchCoder {
+	return migratingCoder{c, "Part", func(v any) error {
+		convert(v)
+		return nil
+	}}
+}
+
+// A migratingCoder decodes Records, and migrates one field of each.
 type migratingCoder struct {
 	BatchCoder
+	field  string
 	recode func(v any) error
 }
 
@@ -49,7 +59,7 @@ func (c migratingCoder) Decode(src []byte, spare any) (batch any, rows int, err 
 	}
 	list := reflect.ValueOf(batch).Elem().FieldByName("Rows")
 	for i := range rows {
-		if err := c.recode(list.Index(i).FieldByName("Value").Addr().Interface()); err != nil {
+		if err := c.recode(list.Index(i).FieldByName(c.field).Addr().Interface()); err != nil {
 			return nil, 0, err
 		}
 	}

@@ -203,3 +203,22 @@ func (SharedDestination) isAnnotation() {}
 
 // SharesDestination identifies the annotation to package mirror.
 func (SharedDestination) SharesDestination() {}
+
+// InputColumns marks an aggregation that keeps its name if an edit changes the columns of its input rows. The schema of such
+// a row does not describe them, so a runner must convert the rows that an earlier version has sent.
+type InputColumns struct {
+	// IDs identifies each column.
+	IDs []string
+	// NewConverter returns a function that changes a row with the stored columns, given a pointer to it.
+	NewConverter func(storedIDs []string) func(row any)
+}
+
+func (*InputColumns) isAnnotation() {}
+
+// InputColumnsOf returns the [InputColumns] of n, or nil.
+func InputColumnsOf(n *model.Node) *InputColumns {
+	for _, a := range annotationsOf[*InputColumns](n) {
+		return a
+	}
+	return nil
+}

@@ -255,10 +255,10 @@ func (c *Combiner) apply(a *Accumulator, r value.Row, times int64) {
 		s := &a.Slots[i]
 		switch {
 		case s.Partial:
-		case call.column >= columns:
-			s.Partial = true
 		case call.column < 0:
 			s.Count += times
+		case call.column >= columns, r.IsOmitted(call.column):
+			s.Partial = true
 		case call.wordKernel != noKernel && times == 1:
 			if v := r.Word(call.column); !v.Null {
 				call.addWord(s, v.N)

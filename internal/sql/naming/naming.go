@@ -261,9 +261,10 @@ func (s *Scope) Aggregate(a *physical.Aggregate, input *physical.Node) []model.O
 
 	// A stored result is retracted through the new code, so it must have the same columns.
 	switch {
+	case OmitsCalls(a):
 	case a.Timing == physical.OnEachChange || a.Follows != nil:
 		signature = append(signature, lists.Map(a.Calls, (*aggregate.Call).Canonical)...)
-	case a.Emit != nil:
+	default:
 		signature = append(signature, a.Emit.Signature)
 	}
 
@@ -272,6 +273,11 @@ func (s *Scope) Aggregate(a *physical.Aggregate, input *physical.Node) []model.O
 		kind += " by " + expr.Shorten(strings.Join(lists.Map(a.Keys, (*expr.Expr).Canonical), ", "))
 	}
 	return s.stateInMode(a.Mode, kind, signature, input)
+}
+
+// OmitsCalls reports whether an aggregation keeps its name if its aggregates are edited.
+func OmitsCalls(a *physical.Aggregate) bool {
+	return a.Timing != physical.OnEachChange && a.Follows == nil && a.Emit == nil
 }
 
 // overSignature returns the signature of window functions whose stored rows have the given columns.

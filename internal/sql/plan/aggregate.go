@@ -39,6 +39,9 @@ func (b *builder) aggregate(n *physical.Node, a *physical.Aggregate) *relation {
 	results := transforms.CombinePerKey(rows, func() model.Combiner[value.Row, aggregate.Accumulator, value.Row] { return combiner }, opts...)
 	r := relationOf(results, a.KeyColumns, a.CallColumns)
 	b.recordAggregates(results.Collection().Producer, a.Calls)
+	if naming.OmitsCalls(a) {
+		describeArguments(results.Collection().Producer, slices.Concat(args, optional))
+	}
 
 	r.restoreKeys(a)
 	if a.Windows != nil {

@@ -13,14 +13,17 @@ import (
 
 var kindsOfTags = [...]Kind{Unknown, Bool, BigInt, Double, Date, Timestamp, TimestampTZ, Text, JSON, Interval, Numeric}
 
+// kindOf returns a kind that is encoded like column i.
+func (r Row) kindOf(i int) Kind { return kindsOfTags[min(r[slotBytes*i], bigNumericTag)] }
+
 // Cells returns each column as an SQL literal, for display.
 func (r Row) Cells() []string {
 	cells := make([]string, r.Len())
 	for i := range cells {
-		if v := r.Get(i); v.isOmitted() {
+		if r.IsOmitted(i) {
 			cells[i] = "unused"
 		} else {
-			cells[i] = Literal(kindsOfTags[min(r[slotBytes*i], bigNumericTag)].Type(), v)
+			cells[i] = Literal(r.kindOf(i).Type(), r.Get(i))
 		}
 	}
 	return cells

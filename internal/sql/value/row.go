@@ -120,13 +120,31 @@ func SetInvalid(row []byte, i int) { row[slotBytes*i+1] = invalidWord }
 // IsInvalid reports whether a value that was read from a row is that of [SetInvalid].
 func (v Value) IsInvalid() bool { return v.Null && v.N == invalidWord }
 
-// omittedWord is the word of a NULL slot for a column that its source has left out. Such a row is never stored.
+// omittedWord is the word of a NULL slot for a column that its source or an earlier version of the query has left out. Such a
+// row is never stored.
 const omittedWord = 2
 
 // SetOmitted marks column i of a row as one that no query uses, so that [Row.Cells] does not show it as NULL.
 func SetOmitted(row []byte, i int) { row[slotBytes*i+1] = omittedWord }
 
-func (v Value) isOmitted() bool { return v.Null && v.N == omittedWord }
+// IsOmitted reports whether column i is that of [SetOmitted].
+func (r Row) IsOmitted(i int) bool {
+	return r[slotBytes*i] == nullTag && r[slotBytes*i+1] == omittedWord
+}
+
+// Select returns the given columns of r. Those that r lacks, including negative ones, are omitted.
+func (r Row) Select(columns []int) Row {
+	width := r.Len()
+	b := StartRow(nil, len(columns))
+	for i, column := range columns {
+		if column < 0 || column >= width {
+			SetOmitted(b, i)
+			continue
+		}
+		b = Set(b, 0, i, r.kindOf(column), r.Get(column))
+	}
+	return Row(b)
+}
 
 // CanHaveKind reports whether column i is NULL, or is encoded like a value of kind k.
 func (r Row) CanHaveKind(i int, k Kind) bool {

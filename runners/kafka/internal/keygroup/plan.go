@@ -136,6 +136,7 @@ func (p *Plan) translationFrom(fingerprint uint64) (t stageTranslation, err erro
 		name := versions.LatestStageName(p.Versions, i, oldStage.Name)
 		x := translatedStage{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == name })}
 		if x.stage >= 0 {
+			oldStage = versions.WithColumns(p.Versions, i, oldStage)
 			if x.coders, err = versions.CodersForEarlierVersion(p.Job, x.stage, oldStage); err != nil {
 				x.err = MarkPermanent(fmt.Errorf("%s: in-flight elements of an earlier version cannot be read: %w; run that version until they have been processed", oldStage.Name, err))
 			}

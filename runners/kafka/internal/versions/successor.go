@@ -76,6 +76,9 @@ func compare(job *blocks.Job, last *Version, o compat.Options, functions *upgrad
 		if err != nil {
 			return nil, d, err
 		}
+		if lacksFormerColumns(v.Stages[s.ID], last, old, described.Nodes[s.Head.ID]) {
+			fit.InFlightFailure = "an earlier release has sent them for other aggregates; start this release once without the edit"
+		}
 		fit.IsMisrouted = isMisrouted(job, s, last, v)
 		fit.HasOtherSources = old.HasOnlyStages && v.hasOtherSources(s.Head.Name, last)
 		evidence.Stages[described.Nodes[s.Head.ID]] = fit

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/runner/blocks"
 	"github.com/millrace/millrace/internal/state/compat"
@@ -73,6 +74,8 @@ type Stage struct {
 	Inputs []*coder.Schema `json:"inputs,omitempty"`
 	Folded bool            `json:"folded,omitempty"`
 	Feeds  []string        `json:"feeds,omitempty"`
+	// Columns has the IDs of [plan.InputColumns], unless the blocks are folded. Older programs do not write it.
+	Columns []string `json:"columns,omitzero"`
 }
 
 // Encode returns the value of v's record.
@@ -113,6 +116,9 @@ func FromJob(job *blocks.Job) (*Version, error) {
 			return nil, err
 		}
 		stage := Stage{Name: s.Head.Name, Identity: compatibility.Identity, Folded: engine.SendsAccumulators(s.Head)}
+		if columns := plan.InputColumnsOf(s.Head); columns != nil && !stage.Folded {
+			stage.Columns = append([]string{}, columns.IDs...) // an empty list differs from an unknown one
+		}
 		for _, c := range job.InputCoders(s.ID) {
 			stage.Inputs = append(stage.Inputs, c.Schema())
 		}
@@ -179,26 +185,4 @@ func CompatibilityKey(all []*Version) string {
 // StageIndex returns the index of a stage in v, or -1.
 func (v *Version) StageIndex(name string) int {
 	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
-}
-
-// CodersForEarlierVersion returns the coders for the elements that an earlier pipeline version sent to a stage. The
-// oldStage argument describes the stage as it was in that version.
-func CodersForEarlierVersion(job *blocks.Job, stage int, oldStage Stage) ([]engine.BatchCoder, error) {
-	list := job.InputCoders(stage)
-	if len(list) != len(oldStage.Inputs) {
-		return nil, fmt.Errorf("the transform had %d inputs, and now has %d", len(oldStage.Inputs), len(list))
-	}
-	if oldStage.Folded != engine.SendsAccumulators(job.Plan.Stages[stage].Head) {
-		return nil, errors.New("only one of the two versions combines elements before it sends them; this depends on the LateData option")
-	}
-	for i, c := range list {
-		var err error
-		if list[i], err = c.From(oldStage.Inputs[i]); err != nil {
-			return nil, err
-		}
-		if list[i], err = job.RecodingCoder(stage, list[i], oldStage.Identity); err != nil {
-			return nil, err
-		}
-	}
-	return list, nil
 }

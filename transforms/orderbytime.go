@@ -2,7 +2,6 @@ package transforms
 
 import (
 	"context"
-	"slices"
 
 	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/model"
@@ -35,15 +34,16 @@ import (
 // defined order. The guarantee ends at [WithTimestamps], merging windows, a [Flatten] with an unsorted collection, and any
 // stateful transform; apply OrderByTime after those. See docs/guide/state.md.
 //
-// State: the buffered values, plus a few hundred bytes per key and window that has any at a checkpoint.
+// State: the buffered values, plus a few hundred bytes per key and window that has any at a checkpoint. The values
+// of one key are read back from disk together.
 func OrderByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], ties func(a, b V) int, opts ...model.Option) model.PCollection[model.KV[K, V]] {
 	if err := requireNonMerging(c); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: orderByTimeKind, Inputs: inputList(c), Err: err, Options: opts})
 	}
-	stored := orderByTime[K, V]{ties, state.NewOrderedList[V]("waiting"), state.NewEventTimer("passed")}
+	stored := orderByTime[K, V]{&timesort.Ties[V]{Compare: ties}, state.NewOrderedList[V]("waiting"), state.NewEventTimer("passed")}
 	out := parDoKeyed(c, orderByTimeKind, model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, stored, opts)
 	if added := out.Collection(); added != nil {
-		timesort.InstallForOrderByTime[K](added.Producer, ties)
+		timesort.InstallForOrderByTime[K](added.Producer, stored.ties)
 	}
 	return out
 }
@@ -52,7 +52,7 @@ const orderByTimeKind = "OrderByTime"
 
 // orderByTime is the KeyedDoFn of OrderByTime. It gets only the values that package timesort does not emit from memory.
 type orderByTime[K comparable, V any] struct {
-	compareTies   func(a, b V) int
+	ties          *timesort.Ties[V]
 	pendingValues state.OrderedList[V]
 	releaseTimer  state.EventTimer // fires when the watermark passes the earliest buffered value
 }
@@ -107,10 +107,7 @@ func (o orderByTime[K, V]) emit(f *Firing[K], at model.Timestamp, out Output[mod
 		values = append(values, v)
 	}
 	o.pendingValues.ClearRange(f, at, at+1)
-	if o.compareTies != nil {
-		slices.SortStableFunc(values, o.compareTies)
-	}
-	for _, v := range values {
+	for _, v := range o.ties.Resolve(values) {
 		out.EmitAt(at, model.KV[K, V]{Key: f.Key, Value: v})
 	}
 }

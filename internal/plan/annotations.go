@@ -146,6 +146,19 @@ func (KeysInOrder) isAnnotation() {}
 // HasKeysInOrder reports whether n is marked with [KeysInOrder].
 func HasKeysInOrder(n *model.Node) bool { return len(annotationsOf[KeysInOrder](n)) > 0 }
 
+// MergesTies marks an OrderByTime that emits one value for each key and timestamp. Merge is a func(a, b V) V.
+type MergesTies struct{ Merge any }
+
+func (MergesTies) isAnnotation() {}
+
+// TieMergerOf returns the function of the annotation [MergesTies], or nil.
+func TieMergerOf(n *model.Node) any {
+	if all := annotationsOf[MergesTies](n); all != nil {
+		return all[0].Merge
+	}
+	return nil
+}
+
 // NetChanges marks a Write whose sink receives only the net changes of each commit. The function returns an empty buffer.
 // It comes from outside the engine, because a buffer may use the disk.
 type NetChanges func() ChangeBuffer

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine/timesort"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/testing/simulate"
@@ -119,14 +120,20 @@ func TestSimulatedTemporalJoinsKeepTheOrderOfEachKey(t *testing.T) {
 func sortedInstants(all model.PCollection[model.KV[string, sighting]]) {
 	var late model.LateData[model.KV[string, sighting]]
 	groups := transforms.GroupByKey(transforms.Window(all, in(windowing.Fixed{Size: time.Microsecond})), late.To())
-	timesort.InstallForInstants[string, sighting](groups.Collection().Producer)
+	timesort.InstallLateFilter[string, sighting](groups.Collection().Producer)
 	outputDropped(late.Collection())
 
-	peers := transforms.Map(groups, func(g model.KV[string, iter.Seq[sighting]]) model.KV[string, string] {
-		byNumber := func(a, b sighting) int { return cmp.Compare(a.N, b.N) }
-		return model.KVOf(g.Key, fmt.Sprint(slices.SortedFunc(g.Value, byNumber)))
+	onTime := transforms.Map(groups, func(g model.KV[string, iter.Seq[sighting]]) model.KV[string, []sighting] {
+		return model.KVOf(g.Key, slices.Collect(g.Value))
 	})
-	outputSuccessions(transforms.OrderByTime(transforms.Window(peers, in(windowing.Global{})), nil))
+	mergePeers := func(d *model.Definition) {
+		d.Functions = append(d.Functions, plan.MergesTies{Merge: func(a, b []sighting) []sighting { return append(a, b...) }})
+	}
+	peers := transforms.OrderByTime(transforms.Window(onTime, in(windowing.Global{})), nil, mergePeers)
+	outputSuccessions(transforms.Map(peers, func(g model.KV[string, []sighting]) model.KV[string, string] {
+		byNumber := func(a, b sighting) int { return cmp.Compare(a.N, b.N) }
+		return model.KVOf(g.Key, fmt.Sprint(slices.SortedFunc(slices.Values(g.Value), byNumber)))
+	}))
 }
 
 // outputSuccessions outputs each value with the previous one of its key.

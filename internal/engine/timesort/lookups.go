@@ -31,11 +31,9 @@ func ForLookups[K comparable, V any](op *engine.Op, backing engine.Receiver, del
 	s := newSorter(op, backing)
 	s.delivery = delivery
 	s.hasLookups = true
-	s.records = newTypedRecords(s, func(r *engine.KeyedElement[K, V]) header[K, V] {
-		h := elementHeader(r)
-		h.mayWait = h.mayWait && isLookup(&r.Value)
-		return h
-	})
+	records := newTypedRecords[K, V](s)
+	records.isSorted = isLookup
+	s.records = records
 	return s
 }
 

@@ -9,37 +9,18 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A header has the parts of a shuffled record that a sorter reads.
-type header[K comparable, V any] struct {
-	hash   uint64
-	key    *K
-	value  *V
-	at     model.Timestamp
-	window model.Window
-	// mayWait is set if the backing operator would emit the record exactly when the watermark passes its timestamp.
-	mayWait bool
-}
-
-func (h *header[K, V]) waitsAt(watermark model.Timestamp) bool { return h.mayWait && h.at >= watermark }
-
-func elementHeader[K comparable, V any](r *engine.KeyedElement[K, V]) header[K, V] {
-	at, w := r.Meta.Timestamp, r.Meta.Window
-
-	// A value at the last instant of its window, or beyond, may be emitted when the window expires.
-	return header[K, V]{hash: r.Hash, key: &r.Key, value: &r.Value, at: at, window: w, mayWait: at < w.MaxTimestamp()}
-}
-
-// typedRecords implements [records] for shuffled records of type R.
-type typedRecords[K comparable, V, R any] struct {
-	sorter   *sorter
-	headerOf func(*R) header[K, V]
+// typedRecords implements [records] for the elements of a keyed operator.
+type typedRecords[K comparable, V any] struct {
+	sorter *sorter
+	// isSorted, if not nil, selects the values that may wait in the queue.
+	isSorted func(*V) bool
 	// emit emits the values of a key, in arrival order. The meta has their timestamp and window. It must not keep the slice.
 	emit  func(m *model.Meta, key K, values []V)
 	sizer sizer
 
-	waiting     []R
+	waiting     []engine.KeyedElement[K, V]
 	freeIndexes []int
-	toBacking   engine.Records[R]
+	toBacking   engine.Records[engine.KeyedElement[K, V]]
 
 	// The current group. Its keys are numbered in order of arrival, and the first ones have been emitted.
 	keys     backend.Index[K]
@@ -50,72 +31,63 @@ type typedRecords[K comparable, V, R any] struct {
 	current  currentKey
 }
 
-// install puts a sorter in front of the operator of n.
-func install[K comparable, V, R any](n *model.Node, headerOf func(*R) header[K, V], newEmit func(*engine.Op, []any) func(*model.Meta, K, []V)) {
-	x := engine.ExchangeOf(n)
-	newBacking := x.NewReceiver
-	x.NewReceiver = func(op *engine.Op, outs [][]any) engine.Receiver {
-		s := newSorter(op, newBacking(op, outs))
-		records := newTypedRecords(s, headerOf)
-		records.emit = newEmit(op, outs[0])
-		s.records = records
-		return s
-	}
+func newTypedRecords[K comparable, V any](s *sorter) *typedRecords[K, V] {
+	record := reflect.TypeFor[engine.KeyedElement[K, V]]()
+	return &typedRecords[K, V]{sorter: s, sizer: newSizer(s.op, reflect.TypeFor[K](), reflect.TypeFor[V](), record)}
 }
 
-func newTypedRecords[K comparable, V, R any](s *sorter, headerOf func(*R) header[K, V]) *typedRecords[K, V, R] {
-	return &typedRecords[K, V, R]{
-		sorter:   s,
-		headerOf: headerOf,
-		sizer:    newSizer(s.op, reflect.TypeFor[K](), reflect.TypeFor[V](), reflect.TypeFor[R]()),
-	}
+// waits reports whether r belongs in the queue: the backing operator would emit it exactly when the watermark passes it.
+func (t *typedRecords[K, V]) waits(r *engine.KeyedElement[K, V]) bool {
+	// A value at the last instant of its window, or beyond, may be emitted when the window expires.
+	at := r.Meta.Timestamp
+	return at >= t.sorter.watermark && at < r.Meta.Window.MaxTimestamp() && (t.isSorted == nil || t.isSorted(&r.Value))
 }
 
-func (t *typedRecords[K, V, R]) anyWaits(batch any) bool {
-	rows := batch.(*engine.Records[R]).Rows
+func (t *typedRecords[K, V]) anyWaits(batch any) bool {
+	rows := batch.(*engine.Records[engine.KeyedElement[K, V]]).Rows
 	for i := range rows {
-		if h := t.headerOf(&rows[i]); h.waitsAt(t.sorter.watermark) {
+		if t.waits(&rows[i]) {
 			return true
 		}
 	}
 	return false
 }
 
-func (t *typedRecords[K, V, R]) receive(batch any) {
+func (t *typedRecords[K, V]) receive(batch any) {
 	s := t.sorter
-	rows := batch.(*engine.Records[R]).Rows
+	rows := batch.(*engine.Records[engine.KeyedElement[K, V]]).Rows
 	for i := range rows {
 		if s.op.Failed() || s.op.StopsBefore(batch, i) {
 			return
 		}
 
-		h := t.headerOf(&rows[i])
-		if !h.waitsAt(s.watermark) {
+		r := &rows[i]
+		if !t.waits(r) {
 			// An operator does not pause before the first record of a batch.
-			t.toBacking.Rows = append(t.toBacking.Rows, rows[i])
+			t.toBacking.Rows = append(t.toBacking.Rows, *r)
 			s.Receiver.Receive(0, &t.toBacking)
 			t.toBacking.Reset()
 			continue
 		}
 
-		t.meta = model.Meta{Timestamp: h.at, Window: h.window}
-		s.op.Enter(&t.meta, &rows[i]) // the type may have its own encoder
-		record := slot{index: len(t.waiting), bytes: t.sizer.bytesOf(h.key, h.value)}
+		t.meta = model.Meta{Timestamp: r.Meta.Timestamp, Window: r.Meta.Window}
+		s.op.Enter(&t.meta, r) // the type may have its own encoder
+		record := slot{index: len(t.waiting), bytes: t.sizer.bytesOf(&r.Key, &r.Value)}
 		if last := len(t.freeIndexes) - 1; last >= 0 {
 			record.index = t.freeIndexes[last]
 			t.freeIndexes = t.freeIndexes[:last]
-			t.waiting[record.index] = rows[i]
+			t.waiting[record.index] = *r
 		} else {
 			if n := len(t.waiting); n == cap(t.waiting) { // append would grow a large slice by a quarter at a time
-				t.waiting = append(make([]R, 0, max(1, 2*n)), t.waiting...)
+				t.waiting = append(make([]engine.KeyedElement[K, V], 0, max(1, 2*n)), t.waiting...)
 			}
-			t.waiting = append(t.waiting, rows[i])
+			t.waiting = append(t.waiting, *r)
 		}
-		s.enqueue(h.at, h.window, record)
+		s.enqueue(r.Meta.Timestamp, r.Meta.Window, record)
 	}
 }
 
-func (t *typedRecords[K, V, R]) deliver(indexes []int) {
+func (t *typedRecords[K, V]) deliver(indexes []int) {
 	for _, i := range indexes {
 		t.toBacking.Rows = append(t.toBacking.Rows, t.waiting[i])
 	}
@@ -124,7 +96,7 @@ func (t *typedRecords[K, V, R]) deliver(indexes []int) {
 	t.toBacking.Reset()
 }
 
-func (t *typedRecords[K, V, R]) free(indexes []int) {
+func (t *typedRecords[K, V]) free(indexes []int) {
 	for _, i := range indexes {
 		clear(t.waiting[i : i+1])
 	}
@@ -135,7 +107,7 @@ func (t *typedRecords[K, V, R]) free(indexes []int) {
 	}
 }
 
-func (t *typedRecords[K, V, R]) group(indexes []int) {
+func (t *typedRecords[K, V]) group(indexes []int) {
 	if !t.keys.Clear() {
 		t.values = nil
 	}
@@ -143,23 +115,23 @@ func (t *typedRecords[K, V, R]) group(indexes []int) {
 	t.emitted = 0
 
 	for _, i := range indexes {
-		h := t.headerOf(&t.waiting[i])
-		k, isNew := t.keys.FindOrInsert(h.hash, h.key)
+		r := &t.waiting[i]
+		k, isNew := t.keys.FindOrInsert(r.Hash, &r.Key)
 		if isNew {
 			t.keyCount++
-			t.meta = model.Meta{Timestamp: h.at, Window: h.window}
+			t.meta = model.Meta{Timestamp: r.Meta.Timestamp, Window: r.Meta.Window}
 		}
 		if int(k) == len(t.values) {
 			t.values = append(t.values, nil)
 		}
-		t.values[k] = append(t.values[k], *h.value)
+		t.values[k] = append(t.values[k], r.Value)
 	}
 	t.free(indexes)
 }
 
-func (t *typedRecords[K, V, R]) hasKeysToEmit() bool { return t.emitted < t.keyCount }
+func (t *typedRecords[K, V]) hasKeysToEmit() bool { return t.emitted < t.keyCount }
 
-func (t *typedRecords[K, V, R]) emitKey() {
+func (t *typedRecords[K, V]) emitKey() {
 	k := backend.Entry(t.emitted)
 	t.emitted++
 	t.current = currentKey{&t.keys, k}
@@ -177,7 +149,7 @@ func (t *typedRecords[K, V, R]) emitKey() {
 // maxReusedValues is the largest list of ties whose memory is reused for another key.
 const maxReusedValues = 16
 
-func (t *typedRecords[K, V, R]) outputKey() (backend.Keys, backend.Entry) {
+func (t *typedRecords[K, V]) outputKey() (backend.Keys, backend.Entry) {
 	return t.current.keys, t.current.k
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/timesort"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -90,16 +91,16 @@ func (s *scenario) check(err error) {
 }
 
 // wantSorted checks that each key's values have been emitted once, by time and then by compareTies. It ignores the values
-// of late events, unless they must be sorted if they are emitted.
-func (s *scenario) wantSorted(emitted []int, compareTies func(a, b int) int, sortsLate bool) {
+// of late events.
+func (s *scenario) wantSorted(emitted []int, compareTies func(a, b int) int) {
 	got, want := map[int][]int{}, map[int][]int{}
 	for _, v := range emitted {
-		if e := s.events[v]; sortsLate || !e.isLate {
+		if e := s.events[v]; !e.isLate {
 			got[e.key] = append(got[e.key], v)
 		}
 	}
 	for v, e := range s.events {
-		if !e.isLate || sortsLate && slices.Contains(emitted, v) {
+		if !e.isLate {
 			want[e.key] = append(want[e.key], v)
 		}
 	}
@@ -133,31 +134,59 @@ func TestValuesStaySortedAcrossBarriers(t *testing.T) {
 			meta := model.Meta{Timestamp: e.at, Window: model.GlobalWindow}
 			return engine.KeyedElement[int, int]{Hash: uint64(e.key + 1), Key: e.key, Meta: meta, Value: value}
 		})
-		s.wantSorted(emitted, oddLast, false)
+		s.wantSorted(emitted, oddLast)
 	}
 }
 
-func TestEachInstantIsEmittedOnceAcrossBarriers(t *testing.T) {
-	instants := transforms.Window(pairs(), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
-	n := transforms.GroupByKey(instants).Collection().Producer
-	timesort.InstallForInstants[int, int](n)
+func TestTiesAreMergedOnceAcrossBarriers(t *testing.T) {
+	mergeTies := func(d *model.Definition) {
+		d.Functions = append(d.Functions, plan.MergesTies{Merge: func(a, b []int) []int { return append(a, b...) }})
+	}
+	groups := transforms.Create(new(model.Pipeline), model.KVOf(0, []int{0}))
+	n := transforms.OrderByTime(groups, nil, mergeTies).Collection().Producer
 	for seed := range uint64(100) {
+		var s *scenario
 		var emitted []int
 		isEmitted := map[event]bool{}
-		s := newScenario(t, seed, n, engine.Emit[model.KV[int, iter.Seq[int]]](func(m *model.Meta, kv *model.KV[int, iter.Seq[int]]) {
-			instant := event{key: kv.Key, at: m.Timestamp}
-			if isEmitted[instant] {
+		s = newScenario(t, seed, n, engine.Emit[model.KV[int, []int]](func(_ *model.Meta, kv *model.KV[int, []int]) {
+			instant := s.events[kv.Value[0]]
+			if isEmitted[instant] && !instant.isLate {
 				t.Errorf("seed %d: %+v was emitted twice", seed, instant)
 			}
 			isEmitted[instant] = true
-			emitted = slices.AppendSeq(emitted, kv.Value)
+			emitted = append(emitted, kv.Value...)
 		}))
-		run(s, func(e event, value int) engine.Record[int, int] {
-			w := model.Window{Start: e.at, End: e.at + 1}
-			return engine.Record[int, int]{Hash: uint64(e.key + 1), Key: e.key, Window: w, N: 1, At: e.at, Part: value}
+		run(s, func(e event, value int) engine.KeyedElement[int, []int] {
+			meta := model.Meta{Timestamp: e.at, Window: model.GlobalWindow}
+			return engine.KeyedElement[int, []int]{Hash: uint64(e.key + 1), Key: e.key, Meta: meta, Value: []int{value}}
 		})
+		s.wantSorted(emitted, cmp.Compare)
+	}
+}
 
-		// A late row ahead of a barrier is accepted if its window has not fired.
-		s.wantSorted(emitted, cmp.Compare, true)
+func TestTheLateFilterForwardsTheOtherValuesOnArrival(t *testing.T) {
+	instants := transforms.Window(pairs(), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
+	n := transforms.GroupByKey(instants).Collection().Producer
+	timesort.InstallLateFilter[int, int](n)
+	var emitted []int
+	s := newScenario(t, 0, n, engine.Emit[model.KV[int, iter.Seq[int]]](func(_ *model.Meta, kv *model.KV[int, iter.Seq[int]]) {
+		emitted = slices.AppendSeq(emitted, kv.Value)
+	}))
+	run(s, func(e event, value int) engine.Record[int, int] {
+		w := model.Window{Start: e.at, End: e.at + 1}
+		return engine.Record[int, int]{Hash: uint64(e.key + 1), Key: e.key, Window: w, N: 1, At: e.at, Part: value}
+	})
+
+	var onTime []int
+	for value, e := range s.events {
+		if !e.isLate {
+			onTime = append(onTime, value)
+		}
+	}
+	if !slices.Equal(emitted, onTime) {
+		t.Errorf("got  %v\nwant %v", emitted, onTime)
+	}
+	if got, want := int(s.op.Counts.Dropped), len(s.events)-len(onTime); got != want {
+		t.Errorf("%d values were counted as dropped, want %d", got, want)
 	}
 }

@@ -294,8 +294,7 @@ func (s *Scope) Over(o *physical.Over, columns []*expr.Expr, input *physical.Nod
 	return s.stateInMode(o.Mode, "partition", signature, input)
 }
 
-// OverInTimeOrder returns the names of the transforms that collect rows with equal timestamps, order them, and keep
-// the frames.
+// OverInTimeOrder returns the names of the transforms that drop the late rows, order the others, and keep the frames.
 func (s *Scope) OverInTimeOrder(o *physical.Over, columns []*expr.Expr) (peers, order, frames model.Option) {
 	name := s.Name("over " + Digest(overSignature(o, columns)...))
 	return model.Name(name + " peers"), model.Name(name + " order"), model.Name(name)

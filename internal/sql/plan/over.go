@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine/aggregation"
 	"github.com/millrace/millrace/internal/engine/timesort"
+	stages "github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/sql/aggregate"
 	"github.com/millrace/millrace/internal/sql/expr"
 	"github.com/millrace/millrace/internal/sql/logical"
@@ -116,16 +117,23 @@ func sortGroups(b *builder, groups model.PCollection[model.KV[value.Row, iter.Se
 	}, b.names.Named("sort"))
 }
 
-// overInTimeOrder computes the functions on a stream. Rows with equal timestamps can be in each other's frames, so they are
-// collected first, in windows of one microsecond. Those windows also drop and count late rows. A sorter stands in for them,
-// except for the rows that wait at a checkpoint.
+// overInTimeOrder computes the functions on a stream. It drops the late rows, and sorts the others. Rows with equal timestamps
+// can be in each other's frames, so the sorter merges them into one element.
 func (b *builder) overInTimeOrder(o *physical.Over, rows model.PCollection[Pair], e *aggregate.Evaluator) model.PCollection[Pair] {
 	peersName, orderName, framesName := b.names.OverInTimeOrder(o, e.Columns)
+
+	// The names and kinds of these transforms are part of the stored graph.
 	instants := inWindows(b, rows, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
 	groups := checked(transforms.GroupByKey(instants, append(b.lateRows(o.Partition, e.Columns), peersName)...))
-	timesort.InstallForInstants[value.Row, value.Row](groups.Collection().Producer)
-	peers := sortGroups(b, groups, e)
-	ordered := transforms.OrderByTime(unwindowed(b, peers), nil, orderName)
+	timesort.InstallLateFilter[value.Row, value.Row](groups.Collection().Producer)
+	onTime := transforms.Map(groups, func(g model.KV[value.Row, iter.Seq[value.Row]]) model.KV[value.Row, []value.Row] {
+		return model.KVOf(g.Key, slices.Collect(g.Value))
+	}, b.names.Named("sort"))
+
+	mergePeers := func(d *model.Definition) {
+		d.Functions = append(d.Functions, stages.MergesTies{Merge: func(a, b []value.Row) []value.Row { return append(a, b...) }})
+	}
+	ordered := transforms.OrderByTime(unwindowed(b, onTime), nil, orderName, mergePeers)
 	f := newFrames(e)
 	if o.Retention == 0 {
 		return transforms.DoKeyed(ordered, f.Cells(), f.Process, framesName)

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"slices"
 
 	"github.com/millrace/millrace/internal/sql/aggregate"
 	"github.com/millrace/millrace/internal/sql/value"
@@ -30,6 +31,7 @@ func newFrames(e *aggregate.Evaluator) frames {
 func (f frames) Cells() []state.Cell { return []state.Cell{f.partition} }
 
 func (f frames) Process(_ context.Context, k *transforms.Keyed[value.Row, []value.Row], out transforms.Output[Pair]) error {
+	slices.SortFunc(k.Value, f.evaluator.Compare)
 	p := f.partition.Get(k)
 	emit := emitterTo(out)
 	if f.onlyRanks {

@@ -22,6 +22,8 @@ type Subgraph struct {
 	Rebuilt map[*model.Node]bool
 	// Bypassed holds the transforms that must forward their input without changing their state. See [Op.IsBypassed].
 	Bypassed map[*model.Node]bool
+	// Wanted holds the taps whose rows will be sent as corrections, and must therefore stay whole; see abridge.go.
+	Wanted map[*Tap]bool
 	// Retracts makes [Replayer.Replay] emit each row as a retraction.
 	Retracts bool
 }

@@ -33,6 +33,7 @@ type Tap struct {
 
 	appendKey   func(dst []byte, row any) []byte // nil if the rows have no key
 	omitsValues bool                             // see NewKeyTap
+	copyKeyRow  func(to, row any)                // see Abridge
 	// accumulator, if set, encodes a row's contribution to an aggregation, which then counts as part of the row. Such an
 	// aggregation does not store its rows, so only the digest can show that its combiner has changed.
 	accumulator *coder.Untyped
@@ -202,6 +203,9 @@ type tapProbe struct {
 	scratch []byte
 	hasher  RecordHasher
 
+	abridger *Abridger // nil unless the tap keeps abridged records
+	isWanted bool      // see Subgraph.Wanted
+
 	accumulator   any
 	accumulateRow func(acc, row any)
 }
@@ -214,7 +218,8 @@ func (t *Task) appendTapProbes(from *Op, edge model.Consumer, next any, emits []
 		if tap.Edge != edge {
 			continue
 		}
-		p := &tapProbe{TapChange: TapChange{Tap: tap}, task: t, next: next}
+		p := &tapProbe{TapChange: TapChange{Tap: tap}, task: t, next: next, abridger: tap.NewAbridger()}
+		p.isWanted = t.cfg.Subgraph != nil && t.cfg.Subgraph.Wanted[tap]
 		if tap.accumulator != nil {
 			p.accumulator, p.accumulateRow = reflect.New(tap.accumulator.Type()).Interface(), ExchangeOf(edge.Node).AccumulateRow
 		}
@@ -248,7 +253,7 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	}
 	hash := p.hasher.Hash(p.scratch, p.Tap.UnhashedKeys)
 	if p.Tap.KeepsRows { // such a tap is not timed and has no accumulator
-		p.keepRow(hash, count)
+		p.keepRow(row, hash, count)
 	}
 	hash *= uint64(count.N)
 	p.Digest.Rows += count.N
@@ -257,15 +262,24 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 	}
 }
 
-// keepRow records the row in p.scratch, given its hash.
-func (p *tapProbe) keepRow(hash uint64, count RowCount) {
+// keepRow keeps the record of *row, which is in p.scratch and has the given hash.
+func (p *tapProbe) keepRow(row any, hash uint64, count RowCount) {
+	record := p.scratch
+	switch {
+	case p.abridger == nil:
+	case p.isWanted:
+		record = p.abridger.wanted(record, row, hash)
+	default:
+		record = p.abridger.Abridge(record, row, hash)
+	}
+
 	switch {
 	case p.Tap.Destination == UniqueKeys:
-		p.Latest.Set(p.scratch, count)
-	case p.Tap.UnhashedKeys: // RowCounts hashes whole records
-		p.batch.add(&p.Rows, p.scratch, p.hasher.hashBytes(p.scratch), count)
+		p.Latest.Set(record, count)
+	case p.Tap.UnhashedKeys, p.abridger != nil: // RowCounts hashes the records that it holds
+		p.batch.add(&p.Rows, record, p.hasher.hashBytes(record), count)
 	default:
-		p.batch.add(&p.Rows, p.scratch, hash, count)
+		p.batch.add(&p.Rows, record, hash, count)
 	}
 }
 

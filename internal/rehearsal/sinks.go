@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/util/canonical"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -41,6 +42,7 @@ type sinkRecorder struct {
 	*recorder
 	description, target string
 	takesUpserts        bool
+	keyRows             *mirror.KeyRows
 }
 
 func (sinkRecorder) Commit(context.Context, []sink.Committable) error { return nil }
@@ -49,6 +51,7 @@ func (s sinkRecorder) Writes() any                                    { return s
 func (s sinkRecorder) Describe() string                               { return s.description }
 func (s sinkRecorder) Target() string                                 { return s.target }
 func (s sinkRecorder) TakesUpserts() bool                             { return s.takesUpserts }
+func (s sinkRecorder) KeyRows() *mirror.KeyRows                       { return s.keyRows }
 
 // UpsertKey returns the key function of an upsert sink, or nil. The checkpoint's ledger is sorted by that key.
 func (s sinkRecorder) UpsertKey() func(dst []byte, v any) []byte {
@@ -77,7 +80,7 @@ func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
 	}
 	r.panesReplaceEarlier = (r.appendKey.IsValid() || in.Type.Implements(reflect.TypeFor[keyedElement]())) && hasAccumulatingPanes(in)
 	if isSink {
-		return sinkRecorder{r, engine.Describe(n), w.Target(), takesUpserts(w.Writes())}
+		return sinkRecorder{r, engine.Describe(n), w.Target(), takesUpserts(w.Writes()), mirror.KeyRowsOf(w.Writes())}
 	}
 	return r
 }

@@ -96,7 +96,8 @@ func (u *planner) needsNewRecord(in *Input) bool {
 	if slices.ContainsFunc(in.Origins, func(c *Collection) bool { return u.stale.isRebuilt(c.Producer) }) {
 		return true
 	}
-	return in.Mirror && (u.causes[in].reason != nil || u.savedInput(in) == nil) && u.isVerifiable(in)
+	lacksRecord := u.savedInput(in) == nil || u.lacksWholeRows(in)
+	return in.Mirror && (u.causes[in].reason != nil || lacksRecord) && u.isVerifiable(in)
 }
 
 // mustRewrite reports whether a mirror receives its unchanged rows too, because its destination may not hold what its

@@ -47,7 +47,7 @@ var causeRules = []causeRule{
 	{nil, subject.hasNoTable, always(ignored)},
 	{note(MovedDestination), subject.hasMovedDestination, always(required)},
 	{note(OtherDestinationKey), subject.hasOtherDestinationKey, always(required)},
-	{nil, subject.copiesLedger, always(ignored)},
+	{nil, subject.fillsKeyStage, always(ignored)},
 	{note(NewConsumer), subject.isNewConsumer, optionalIf(subject.isNewHelper)},
 
 	// Saved state that the pipeline cannot read is replaced if possible.

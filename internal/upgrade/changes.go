@@ -28,9 +28,9 @@ func (u *planner) report() {
 			u.refuse(in, note(MustRebuild, reason, u.describeTables(in)), u.noRebuildAdvice())
 		case reason != nil:
 			u.reportRebuild(in, reason)
-		case u.subjectOf(in).copiesLedger():
+		case u.subjectOf(in).fillsKeyStage():
 			c := u.changesOf(in)[0]
-			c.Details = append(c.Details, note(FilledFromLedger))
+			c.Details = append(c.Details, note(FilledKeyStage))
 		case edit != nil:
 			u.reportPartial(in, edit)
 		default:

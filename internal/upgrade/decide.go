@@ -108,7 +108,7 @@ func (u *planner) workOf(in *Input) Work {
 		Rewrites:       u.mustRewrite(in),
 		KeepsRecord:    u.keepsRecord(in),
 		FillsVersions:  u.fillsVersions(in),
-		LedgerToCopy:   u.ledgerToCopy(in),
+		FillsKeyStage:  s.fillsKeyStage(),
 		AwaitsSources:  u.awaitsSources(in),
 		IsDeferred:     u.defersCorrections(in),
 		IsDeferrable:   u.isDeferrable(in),

@@ -93,8 +93,8 @@ type Work struct {
 	KeepsRecord bool
 	// FillsVersions is set if the input receives the rows of [Input.VersionTable].
 	FillsVersions bool
-	// LedgerToCopy is the ID of the saved ledger whose rows the input must receive, or 0.
-	LedgerToCopy uint32
+	// FillsKeyStage is set if a runner without rebuilds must fill the input from its tables when it imports the checkpoint.
+	FillsKeyStage bool
 	// AwaitsSources is set if the rebuilt rows are provisional, because a source has not been read. They may fail meanwhile.
 	// IsDeferred is set if the input must then receive nothing, and is corrected once its sources have loaded.
 	AwaitsSources, IsDeferred bool

@@ -137,8 +137,9 @@ type Input struct {
 
 // A Tap is a point at which a job keeps a digest of rows.
 type Tap struct {
-	// From is as in [SavedTap].
-	From string
+	// From and IsAbridged are as in [SavedTap].
+	From       string
+	IsAbridged bool
 }
 
 // Transforms returns the records of all transforms.

@@ -26,32 +26,22 @@ func (in *Input) edgesOutsideKeyStage() []Consumer {
 	return slices.DeleteFunc(slices.Clone(in.Edges[1:]), func(e Consumer) bool { return in.isInKeyStage(e.Node.Name) })
 }
 
-// ledgerToCopy returns the ID of the ledger that fills a new key stage on a runner without rebuilds, or 0. The stage must
-// hold the rows that its sink has received, which are those of the sink's ledger.
-func (u *planner) ledgerToCopy(stage *Input) uint32 {
-	if u.can.Rebuilds || !u.isNew(stage.Node) || len(stage.Taps) != 1 {
-		return 0
+// fillsKeyStage reports whether the consumer is a key stage that is filled while a runner without rebuilds imports a
+// checkpoint, as when a job without that stage moves to the Kafka runner.
+func (s subject) fillsKeyStage() bool {
+	stage := s.in
+	if s.can.Rebuilds || !s.isNew(stage.Node) || len(stage.Taps) != 1 {
+		return false
 	}
-	i := slices.IndexFunc(u.job.Inputs, func(sink *Input) bool { return sink.isInKeyStage(stage.Node.Name) })
+	i := slices.IndexFunc(s.job.Inputs, func(sink *Input) bool { return sink.isInKeyStage(stage.Node.Name) })
 	if i < 0 {
-		return 0
-	}
-	sink := u.subjectOf(u.job.Inputs[i])
-	if !sink.in.HasKeyedLedger || sink.saved == nil || len(sink.saved.Taps) != 1 {
-		return 0
+		return false
 	}
 
-	// The rows are copied without a migration.
-	saved := sink.saved.Taps[0]
-	if fit := u.evidence.Rows[StoredRows{sink.in.Taps[0], saved.Schema}]; fit.Failure != "" || fit.HasEvolved {
-		return 0
-	}
-	return saved.Ledger
+	// Only the checkpoints of the direct runner have ledgers.
+	sink := s.subjectOf(s.job.Inputs[i])
+	return sink.in.HasKeyedLedger && sink.saved != nil && len(sink.saved.Taps) == 1 && sink.saved.Taps[0].Ledger != 0
 }
-
-// copiesLedger reports whether the consumer is a key stage that needs no rebuild, as when a job without one moves to
-// the Kafka runner.
-func (s subject) copiesLedger() bool { return s.ledgerToCopy(s.in) != 0 }
 
 // isOmittedKeyStage reports whether a saved transform is the key stage of a sink that continues without it, or the unused
 // helper of that sink's changelog. Nothing is lost with their state.

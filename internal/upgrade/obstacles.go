@@ -104,6 +104,20 @@ func (u *planner) isFedOnlyByNew(in *Input) bool {
 	return !slices.ContainsFunc(in.Origins, func(c *Collection) bool { return !u.isNew(c.Producer) })
 }
 
+// lacksWholeRows reports whether a mirror's ledger has only keys and digests, although its sink no longer deletes by key.
+func (u *planner) lacksWholeRows(in *Input) bool {
+	saved := u.savedInput(in)
+	if saved == nil {
+		return false
+	}
+	for i, tap := range saved.Taps[:min(len(saved.Taps), len(in.Taps))] {
+		if tap.IsAbridged && !in.Taps[i].IsAbridged {
+			return true
+		}
+	}
+	return false
+}
+
 // whyNoLedger returns the reason why the rows that a mirror has received are unknown, or nil.
 func (u *planner) whyNoLedger(in *Input) *Note {
 	saved := u.savedInput(in)
@@ -120,6 +134,8 @@ func (u *planner) whyNoLedger(in *Input) *Note {
 		return nil
 	case len(saved.Taps) > len(in.Taps):
 		return note(LostTable)
+	case u.lacksWholeRows(in):
+		return note(AbridgedLedger)
 	}
 	for i, tap := range saved.Taps {
 		if tap.Schema != "" && tap.Ledger == 0 {

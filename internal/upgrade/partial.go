@@ -13,7 +13,7 @@ import (
 func (u *planner) markPartialConsumers() {
 	for _, in := range u.job.Inputs {
 		n := in.Node
-		if n.Class != model.Exchange || !u.isNewInput(in) && !slices.Contains(u.Rebuilt, in) || u.subjectOf(in).copiesLedger() {
+		if n.Class != model.Exchange || !u.isNewInput(in) && !slices.Contains(u.Rebuilt, in) || u.subjectOf(in).fillsKeyStage() {
 			continue
 		}
 		for _, c := range in.Origins {

@@ -88,7 +88,9 @@ var (
 	NoRecordOfOrigin      = newReason("there is no record of the rows that it has received from %s")
 	OriginStoresNoRows    = newReason("%s does not store the rows that it has emitted")
 	NoRecordOfElements    = newReason("there is no record of the elements that it has received")
-	NoLedger              = newReason("the checkpoint has no record of the rows that it has received; " +
+	AbridgedLedger        = newReason("the checkpoint has only the keys of the rows that it has received, and it now needs whole rows to delete them; " +
+		"first start a version that changes only the sink, and stop it")
+	NoLedger = newReason("the checkpoint has no record of the rows that it has received; " +
 		"to create one, first start the previous pipeline on the direct runner of this Millrace release, and stop it")
 	LostTable         = newReason("it no longer reads all the tables whose rows it has received")
 	WouldAddRowsAgain = newReason("its state holds the rows of the table, which the changelog would add again")
@@ -106,7 +108,7 @@ var (
 	FromTables            = newReason("from %s")
 	TableOfSize           = newReason("%s (%s)")
 	Filled                = newReason("filled %s")
-	FilledFromLedger      = newReason("filled with the rows that its sink has received")
+	FilledKeyStage        = newReason("filled with the rows that its sink has received")
 	CorrectedAfterLoad    = newReason("it keeps its rows until the new sources have loaded, and is then corrected")
 	CorrectedFrom         = newReason("corrected %s")
 	DestinationIs         = newReason("%s is %s")

@@ -169,6 +169,8 @@ type SavedTap struct {
 	Ledger uint32
 	// UnhashedKeys is set if the stored rows have the sink's own key, which the digest omits.
 	UnhashedKeys bool
+	// IsAbridged is set if the ledger has only the key columns and a digest of each row.
+	IsAbridged bool
 }
 
 // A Partial describes the input that a transform has missed.

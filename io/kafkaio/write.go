@@ -152,6 +152,17 @@ func (s *topicSink) MirrorDestination() *mirror.Destination {
 	return &mirror.Destination{Location: location, IsEmpty: s.isEmpty}
 }
 
+// KeyRows implements [mirror.KeyDeleter]. A tombstone has everything but the value.
+func (s *topicSink) KeyRows() *mirror.KeyRows {
+	if !s.Upserts {
+		return nil
+	}
+	return mirror.NewKeyRows(func(to, from *Record) {
+		*to = *from
+		to.Value = nil
+	})
+}
+
 // FormatRow implements [mirror.RowFormatter].
 func (*topicSink) FormatRow(row any) string {
 	r := row.(*Record)

@@ -61,6 +61,7 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 		return
 	}
 	d.isKVKey = isKV(reflect.TypeFor[T]()) && slices.Equal(keys.keyFieldIndexes, []int{0})
+	d.keyRows = keyRowsOf(reflect.TypeFor[T](), keys)
 
 	table := mirroredTable{
 		db: db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()},

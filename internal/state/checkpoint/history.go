@@ -78,6 +78,8 @@ type Tap struct {
 	Ledger uint32 `json:"ledger,omitempty"`
 	// UnhashedKeys is set if the stored rows have the sink's own key, which the digest omits.
 	UnhashedKeys bool `json:"unhashedKeys,omitempty"`
+	// IsAbridged is set if the ledger has only the key columns and a digest of each row.
+	IsAbridged bool `json:"abridged,omitempty"`
 }
 
 // FirstLedgerID separates the IDs of ledgers from those of state cells. Versions that do not know ledgers never

@@ -18,7 +18,7 @@ import (
 
 // A LedgerRow is a row of a ledger.
 type LedgerRow struct {
-	// Record has the key and the encoded row. It is valid until the next entry is read.
+	// Record has the key and the encoded row, which may be abridged; see [Tap.IsAbridged]. It is valid until the next entry is read.
 	Record []byte
 	Copies int64
 	// At is the latest timestamp of the copies.

@@ -160,7 +160,9 @@ func addSQL(out *upgrade.Node, n *model.Node) {
 }
 
 func (d describer) describeInput(in *Input) *upgrade.Input {
-	describeTap := func(tap *engine.Tap) *upgrade.Tap { return &upgrade.Tap{From: TableNames(tap)} }
+	describeTap := func(tap *engine.Tap) *upgrade.Tap {
+		return &upgrade.Tap{From: TableNames(tap), IsAbridged: tap.IsAbridged()}
+	}
 	out := &upgrade.Input{
 		Consumer:            d.edge(in.Consumer),
 		ID:                  in.ID,

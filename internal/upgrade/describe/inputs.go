@@ -83,6 +83,7 @@ func Inputs(p *model.Pipeline) (all []*Input) {
 			in.Mirror = !engine.IsRebuildable(in.Consumer)
 			in.addPath(in.Consumer, unobserved)
 			in.describeDestination()
+			in.abridgeLedger()
 			in.addTimestampChecks()
 			in.addIntervalChecks()
 			all = append(all, in)

@@ -76,6 +76,7 @@ func write(t *script.Table, out script.Output) error {
 	switch {
 	case out.Updating:
 		s := target.MirrorSink(db, name)
+		s.(mirror.DynamicKeyDeleter).UseKeyRows(keyRowsOf(target.Key))
 		if out.HasUniqueKeys {
 			s.(mirror.UniqueKeySink).AssumeUniqueKeys()
 		}
@@ -85,6 +86,19 @@ func write(t *script.Table, out script.Output) error {
 	}
 	scripted.DescribeOutput(rows.Pipeline(), scriptedOutput(t))
 	return nil
+}
+
+// keyRowsOf describes the rows that have only the cells of the given key columns.
+func keyRowsOf(key []string) *mirror.KeyRows {
+	return mirror.NewKeyRows(func(to, from *row) {
+		to.Key = from.Key
+		to.Value = to.Value[:0]
+		for _, c := range from.Value {
+			if slices.Contains(key, c.Column) {
+				to.Value = append(to.Value, c)
+			}
+		}
+	})
 }
 
 // cellsOf returns the cells of a row. Their texts share one allocation of textBytes, as far as they fit.

@@ -213,7 +213,7 @@ func TestAnEditMakesSharedKeysUnique(t *testing.T) {
 
 func TestAJobWithoutAKeyStageMovesToKafkaAndBack(t *testing.T) {
 	r := newRoster(t, 5000)
-	r.exec("UPDATE teams SET name = repeat(name, 8)") // the stage is then filled in two chunks
+	r.exec("UPDATE teams SET name = repeat(name, 8)") // the stage then spills while it is filled
 	script := r.script(uniqueMembers)
 	isComplete := func(output string) {
 		t.Helper()

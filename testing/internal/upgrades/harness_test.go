@@ -41,6 +41,8 @@ var tableWindows = model.WindowingStrategy{Windows: windowing.Global{}, Trigger:
 type world struct {
 	// expectsDrops gives all transforms the option ExpectDrops.
 	expectsDrops bool
+	// deletesByKey gives the sinks with keys abridged ledgers.
+	deletesByKey bool
 
 	t      testing.TB
 	runner direct.Runner

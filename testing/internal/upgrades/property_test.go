@@ -345,6 +345,7 @@ func checkRandomUpgrades(t *testing.T, r *rand.Rand) {
 		for range min(version, 1) * (1 + r.IntN(3)) {
 			p = p.edit(r)
 		}
+		w.deletesByKey = w.deletesByKey || r.IntN(3) == 0
 		if r.IntN(2) == 0 { // otherwise the edits look like changes to the configuration
 			w.redeploy()
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/internal/runner/failingrows"
 	"github.com/millrace/millrace/internal/runner/poison"
+	"github.com/millrace/millrace/internal/runner/rebuild"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
@@ -19,7 +20,6 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
 	"github.com/millrace/millrace/runners/direct/internal/quarantine"
-	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 

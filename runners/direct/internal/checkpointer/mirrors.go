@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/rebuild"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
@@ -18,7 +19,6 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/mirrors"
-	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 

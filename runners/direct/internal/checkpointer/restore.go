@@ -9,13 +9,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/runner/rebuild"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/internal/state/remote"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 )
 
 // Diff reports what would happen to the state in cfg.Restore or cfg.Dir if the plan resumed from it. It has no side

@@ -12,12 +12,12 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/rebuild"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/internal/state/compat"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 	"github.com/millrace/millrace/runners/direct/internal/scheduler"
 )
 

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/runner/rebuild"
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/upgrade/describe"
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
-	"github.com/millrace/millrace/runners/direct/internal/rebuild"
 )
 
 // This file decides what the result of a comparison means for the job.
@@ -54,12 +54,13 @@ func (c *Comparer) judgeCollision(m *mirrorState, collision *rebuild.Collision, 
 	}
 	return mirror.Errorf(m.input.Node, "two rows have the same key in %s, which stores it as %s: %s and %s; "+
 		"use a longer key or a column type that distinguishes them, or keep one row for each key, as DISTINCT ON does in SQL",
-		mirror.Describe(m.destination.Location, m.destination.Key), collision.Key, formatRow(m.input.Node, collision.Rows[0]), formatRow(m.input.Node, collision.Rows[1]))
+		mirror.Describe(m.destination.Location, m.destination.Key), collision.Key, formatKey(m.input.Node, collision.Rows[0]), formatKey(m.input.Node, collision.Rows[1]))
 }
 
-func formatRow(sink *model.Node, row any) string {
-	if formatter, ok := sink.Spec.(interface{ Writes() any }).Writes().(mirror.RowFormatter); ok {
-		return formatter.FormatRow(row)
+// formatKey shows the key of a row, or else the whole row.
+func formatKey(sink *model.Node, row any) string {
+	if formatter, ok := sink.Spec.(interface{ Writes() any }).Writes().(mirror.KeyFormatter); ok {
+		return formatter.FormatKey(row)
 	}
 	text, err := json.Marshal(row)
 	if err != nil {

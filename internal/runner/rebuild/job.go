@@ -68,7 +68,9 @@ const (
 func newJob(from Source) *job {
 	j := &job{
 		Source: from, quarantined: poison.NewReplayLedger(from.Totals),
-		graph: engine.Subgraph{Edges: map[model.Consumer]bool{}, Rebuilt: map[*model.Node]bool{}, Bypassed: map[*model.Node]bool{}},
+		graph: engine.Subgraph{
+			Edges: map[model.Consumer]bool{}, Rebuilt: map[*model.Node]bool{}, Bypassed: map[*model.Node]bool{}, Wanted: map[*engine.Tap]bool{},
+		},
 	}
 	if poison.HasWithheldRows(from.Context) {
 		j.failures = new(engine.RowFailures)

@@ -124,7 +124,7 @@ func hasExactLedgers(from Source, in *describe.Input, saved *upgrade.TableInput)
 		if record.Ledger == 0 {
 			continue
 		}
-		contents, err := ledger(record.Ledger).summarize(from, record.UnhashedKeys)
+		contents, err := ledger(record.Ledger).summarize(from, record)
 		if err != nil {
 			return false, err
 		}
@@ -205,11 +205,15 @@ type ledgerSummary struct {
 	repeatsKeys bool   // some key has several rows
 }
 
-func (l ledger) summarize(from Source, unhashedKeys bool) (s ledgerSummary, err error) {
+func (l ledger) summarize(from Source, saved upgrade.SavedTap) (s ledgerSummary, err error) {
 	var hasher engine.RecordHasher
 	var lastKey []byte
 	err = l.scan(from, func(row checkpoint.LedgerRow) error {
-		s.sum += uint64(row.Copies) * hasher.Hash(row.Record, unhashedKeys)
+		if saved.IsAbridged {
+			s.sum += uint64(row.Copies) * engine.HashOfAbridged(row.Record)
+		} else {
+			s.sum += uint64(row.Copies) * hasher.Hash(row.Record, saved.UnhashedKeys)
+		}
 		s.repeatsKeys = s.repeatsKeys || row.Copies > 1 || bytes.Equal(keyPrefix(row.Record), lastKey)
 		lastKey = append(lastKey[:0], keyPrefix(row.Record)...)
 		return nil

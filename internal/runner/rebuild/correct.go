@@ -115,7 +115,21 @@ func (c *corrector) commit() error {
 // A difference is a row whose number of copies must change. N is 0 for a row that is only written again.
 type difference struct {
 	record []byte
+	// row is the encoding that the mirror receives. If the record is abridged, a retraction may have only its key row.
+	row []byte
 	engine.RowCount
+}
+
+// owned returns a copy of d that stays valid when its cursor moves.
+func (d difference) owned() difference {
+	d.record = bytes.Clone(d.record)
+	d.row = bytes.Clone(d.row)
+	return d
+}
+
+// retractionAt returns the difference that removes all copies of a cursor's row.
+func retractionAt(c *ledgerCursor) difference {
+	return difference{c.record, c.row, engine.RowCount{N: -c.count.N, At: c.count.At}}
 }
 
 // maxUpdateRows limits the rows of one key that are corrected in one atomic update.
@@ -128,6 +142,7 @@ func (c *corrector) sendDifferences(tap *engine.Tap, wanted ledger, deletions bo
 		return err
 	}
 	have, want := c.byTap[tap].ledger.open(c.store), wanted.open(c.store)
+	want.splitsWanted = tap.IsAbridged()
 	defer func() {
 		if closing := errors.Join(have.close(), want.close()); closing != nil {
 			err = closing
@@ -186,7 +201,7 @@ func (c *corrector) deleteSharedKeys(tap *engine.Tap) (err error) {
 		case len(rows) == 2*maxUpdateRows: // several rows stay, so that a restart still finds the key
 			err, rows = c.send(tap, rows[:maxUpdateRows]), rows[maxUpdateRows:]
 		}
-		rows = append(rows, difference{bytes.Clone(have.record), engine.RowCount{N: -have.count.N, At: have.count.At}})
+		rows = append(rows, retractionAt(have).owned())
 	}
 	return err
 }
@@ -208,13 +223,13 @@ func (c *corrector) nextDifference(have, want *ledgerCursor) (d difference, diff
 		order = -order
 	}
 	if order <= 0 {
-		d = difference{have.record, engine.RowCount{N: -have.count.N, At: have.count.At}}
+		d = retractionAt(have)
 	}
 	if order >= 0 {
-		d = difference{want.record, engine.RowCount{N: d.N + want.count.N, At: want.count.At}}
+		d = difference{want.record, want.row, engine.RowCount{N: d.N + want.count.N, At: want.count.At}}
 	}
 	if differs = d.N != 0 || c.inputs[c.input].Rewrite; differs {
-		d.record = bytes.Clone(d.record)
+		d = d.owned()
 	}
 	if order <= 0 {
 		have.next()
@@ -235,18 +250,22 @@ func (c *corrector) send(tap *engine.Tap, update []difference) error {
 	sent := engine.RowCounts{}
 	for _, d := range update {
 		row := reflect.New(tap.Coder.Type()).Interface()
-		_, encoded := engine.SplitRecord(d.record)
-		rest, err := tap.Coder.Decode(encoded, row)
+		suffix, err := tap.Coder.Decode(d.row, row)
 		if err != nil {
 			return err
 		}
-		origin, _ := binary.Uvarint(rest)
+		var origin uint64
+		if tap.KeepsOrigin {
+			origin, _ = binary.Uvarint(suffix)
+		}
 		meta := model.Meta{Timestamp: at, Window: model.GlobalWindow, Pane: model.Pane{NonSpeculativeIndex: -1, Timing: model.Early, First: true}}
 		if d.N < 0 {
 			if meta.Timestamp, meta.Pane.Retraction = d.At, true; len(keyOf(d.record)) == 0 && c.isGlobal() {
 				c.earliest = max(c.earliest, d.At) // any later insert may have the key of this row, and must replace its deletion
 			}
-			retractions = append(retractions, slices.Repeat([]engine.Correction{{Meta: meta, Row: row, Origin: int(origin)}}, int(-d.N))...)
+			if !tap.IsAbridged() || !insertsRow(update, d.row[:len(d.row)-len(suffix)]) {
+				retractions = append(retractions, slices.Repeat([]engine.Correction{{Meta: meta, Row: row, Origin: int(origin)}}, int(-d.N))...)
+			}
 		} else {
 			inserts = append(inserts, slices.Repeat([]engine.Correction{{Meta: meta, Row: row, Origin: int(origin)}}, int(max(d.N, 1)))...)
 		}
@@ -274,4 +293,10 @@ func (c *corrector) send(tap *engine.Tap, update []difference) error {
 		return c.job.deliver()
 	}
 	return nil
+}
+
+// insertsRow reports whether an update inserts a row with the given encoding. The retraction of an equal key row would
+// cancel that insertion, and leave the former row in the destination.
+func insertsRow(update []difference, row []byte) bool {
+	return slices.ContainsFunc(update, func(d difference) bool { return d.N >= 0 && bytes.Equal(d.row, row) })
 }

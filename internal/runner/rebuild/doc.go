@@ -2,8 +2,8 @@
 // is stale; this package reads and writes the state.
 //
 // While a job runs, [Records] keeps a digest of the rows that each consumer of a table has received. For a mirror, a
-// consumer whose effects cannot be discarded, it also keeps a ledger of those rows in the state database. Before the next
-// job reads input:
+// consumer whose effects cannot be discarded, it also keeps a ledger of those rows in the state database. If the mirror
+// deletes by key, the ledger has only each row's key and a hash. Before the next job reads input:
 //
 //  1. [Verify] replays the stored tables through the current code, and computes the digests again. If they differ, it
 //     checks whether something other than an edit explains the difference (doubts.go).

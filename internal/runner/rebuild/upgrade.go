@@ -81,6 +81,7 @@ func (r *Records) Upgrade(to Saver) error {
 		r.inputs[in].Rewrite = u.Work(in).Rewrites
 		for _, tap := range in.Taps {
 			other[tap] = r.byTap[tap]
+			j.graph.Wanted[tap] = true
 		}
 	}
 	for _, in := range slices.Concat(u.Rebuilt, u.Corrected, u.Adopted) {

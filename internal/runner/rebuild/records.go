@@ -290,6 +290,7 @@ func (r *Records) Describe(m *checkpoint.Manifest) {
 			saved.Schema = describe.SchemaText(tap)
 			saved.Ledger = uint32(r.byTap[tap].ledger)
 			saved.UnhashedKeys = tap.UnhashedKeys
+			saved.IsAbridged = tap.IsAbridged()
 			described.Taps = append(described.Taps, saved)
 		}
 		for _, tap := range in.Checks {

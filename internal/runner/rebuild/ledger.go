@@ -25,8 +25,12 @@ const ledgerIDBytes = 4
 type ledgerCursor struct {
 	entries *checkpoint.Entries
 	record  []byte // nil at the end
+	row     []byte // the encoded row of record, and its suffix
 	count   engine.RowCount
 	err     error
+
+	// splitsWanted is set if the ledger has wanted records. The cursor presents them as abridged ones with whole rows.
+	splitsWanted bool
 
 	// For advanceTo.
 	seekKey []byte
@@ -44,7 +48,15 @@ func (c *ledgerCursor) load(found bool) bool {
 		return false
 	}
 	c.record, c.count, c.err = parseLedgerEntry(c.entries.Key(), c.entries.Value())
-	return c.err == nil
+	switch {
+	case c.err != nil:
+		return false
+	case c.splitsWanted:
+		c.record, c.row = engine.SplitWanted(c.record)
+	default:
+		_, c.row = engine.SplitRecord(c.record)
+	}
+	return true
 }
 
 // advanceTo moves to the first record that is not less than the given one. Calls must have ascending records.

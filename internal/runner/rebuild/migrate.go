@@ -29,7 +29,7 @@ func (r *Records) migrateLedgers() error {
 	return nil
 }
 
-// migrate converts a tap's ledger to the current key of its rows and, if convertsType is set, to their current type.
+// migrate converts a tap's ledger to the current key and form of its records and, if convertsType is set, to their current type.
 func (r *Records) migrate(tap *engine.Tap, convertsType bool) error {
 	old := r.byTap[tap]
 	decode := tap.Coder.Decode
@@ -37,40 +37,48 @@ func (r *Records) migrate(tap *engine.Tap, convertsType bool) error {
 	switch {
 	case old.saved.Ledger == 0:
 		return nil
-	case convertsType && err != nil:
+	case convertsType && err != nil, old.saved.IsAbridged && !tap.IsAbridged():
 		// Package upgrade rejects corrections from such a ledger, so the consumer is one that is left as it is.
 		return old.ledger.drop(r.store)
 	case convertsType && migration != nil:
 		decode = migration.Decode
-	case old.saved.UnhashedKeys == tap.UnhashedKeys:
+	case old.saved.UnhashedKeys == tap.UnhashedKeys && old.saved.IsAbridged == tap.IsAbridged():
 		return nil
 	}
 
 	rec := r.newRecord(tap)
 	rec.digest = old.digest
 	r.byTap[tap] = rec
-	if err := r.convertRows(tap, old.ledger, decode); err != nil {
+	if err := r.convertRows(tap, old, decode); err != nil {
 		return fmt.Errorf("converting the rows that %s has received: %w", tap.Edge.Node.Name, err)
 	}
 	return old.ledger.drop(r.store)
 }
 
-// convertRows adds the rows of another ledger to a tap's record.
-func (r *Records) convertRows(tap *engine.Tap, from ledger, decode func(src []byte, row any) ([]byte, error)) error {
+// convertRows adds the rows of a saved record to a tap's record.
+func (r *Records) convertRows(tap *engine.Tap, from *record, decode func(src []byte, row any) ([]byte, error)) error {
 	rec := r.byTap[tap]
 	row := reflect.New(tap.Coder.Type()).Interface()
-	var converted []byte
-	err := r.store.ReadLedger(uint32(from), func(stored checkpoint.LedgerRow) error {
+	abridger := tap.NewAbridger()
+	var hasher engine.RecordHasher
+	var buffer []byte
+	err := r.store.ReadLedger(uint32(from.ledger), func(stored checkpoint.LedgerRow) error {
+		// The suffix is the origin of the row, or the hash of an abridged one.
 		_, encoded := engine.SplitRecord(stored.Record)
-		origin, err := decode(encoded, row)
+		suffix, err := decode(encoded, row)
 		if err != nil {
 			return err
 		}
-		converted, err = tap.AppendRecord(converted[:0], row)
+		buffer, err = tap.AppendRecord(buffer[:0], row)
 		if err != nil {
 			return err
 		}
-		converted = append(converted, origin...)
+		buffer = append(buffer, suffix...)
+
+		converted := buffer
+		if abridger != nil && !from.saved.IsAbridged {
+			converted = abridger.Abridge(buffer, row, hasher.Hash(buffer, tap.UnhashedKeys))
+		}
 		rec.rows.Add(converted, engine.RowCount{N: stored.Copies, At: stored.At})
 		if rec.rows.Bytes() <= r.maxBytes {
 			return nil

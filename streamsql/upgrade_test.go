@@ -32,6 +32,9 @@ type job struct {
 	awaited Line
 	// fixed, if set, holds the options of a bounded table with that name and one order.
 	fixed []streamsql.TableOption
+	// delay is the distance of the watermark from the last order. sourceBatch is that of the runner.
+	delay       time.Duration
+	sourceBatch int
 
 	mu   sync.Mutex
 	rows map[Line]int // the net result of all runs
@@ -74,7 +77,7 @@ func (r *logReader) Read(_ context.Context, _ int, emit func(*Order, model.Times
 func (r *logReader) Position() source.Split {
 	return source.Split{ID: "log", Position: []byte(strconv.Itoa(r.next))}
 }
-func (r *logReader) Watermark() model.Timestamp { return r.orders[max(r.next-1, 0)].At }
+func (r *logReader) Watermark() model.Timestamp { return r.orders[max(r.next-1, 0)].At.Add(-r.delay) }
 func (*logReader) Progress() source.Progress    { return source.Progress{} }
 func (*logReader) Close() error                 { return nil }
 
@@ -96,7 +99,8 @@ func (j *job) run(sql string, orders ...Order) (string, error) {
 		j.rows[c.New]++
 		maps.DeleteFunc(j.rows, func(row Line, n int) bool { return n == 0 || row == "" })
 	}, model.Name(j.sink))
-	_, err := direct.Runner{Stop: stop, Checkpoints: j.checkpoints, Logger: slog.New(slog.DiscardHandler)}.Run(context.Background(), &p)
+	runner := direct.Runner{Stop: stop, Checkpoints: j.checkpoints, SourceBatch: j.sourceBatch, Logger: slog.New(slog.DiscardHandler)}
+	_, err := runner.Run(context.Background(), &p)
 	if err == runners.ErrStopped {
 		err = nil
 	}

@@ -1,12 +1,14 @@
 package engine
 
+import "github.com/millrace/millrace/model"
+
 // This file lets a task pause while it fires the windows and timers for a new watermark or processing time. A single
 // advance of either can fire every key, and so load all keys into memory. No state can be evicted until the checkpoint
 // in progress is durable, so a task that exceeds its memory budget pauses until then. A task also pauses after a large
 // amount of work or output, so that downstream stages can consume the output and the task can save its state.
 //
-// Invariant: a paused task sends no watermark, so downstream stages never see a watermark whose windows and timers have
-// only partly fired. A paused task processes a barrier only if the runner calls [Task.RequestInterruptForBarrier].
+// Invariant: a paused task sends no watermark beyond Hooks.PausedWatermark, so downstream stages never see a watermark whose
+// windows and timers have only partly fired. A paused task processes a barrier only if the runner calls [Task.RequestInterruptForBarrier].
 
 // pauseState records whether a task may pause and, if it has paused, its remaining work.
 type pauseState struct {
@@ -115,8 +117,28 @@ func (t *Task) advanceReceiverTime(port int) {
 		t.receiver.AdvanceProcessingTime(t.now)
 	} else {
 		t.advanceReceiver(port)
+		t.forwardPausedWatermark()
 	}
 	t.pause.inResumableCall = false
+}
+
+// forwardPausedWatermark sends the progress of a paused watermark advance downstream, if the receiver reports it.
+func (t *Task) forwardPausedWatermark() {
+	if t.hooks.PausedWatermark == nil || !t.pause.paused || t.hasAsync || t.idle || t.err != nil {
+		return
+	}
+
+	// At the end of the input, the timing of a pause must not decide how far the watermark passes the last one.
+	input := t.in.mainWatermarks().min
+	w := min(t.hooks.PausedWatermark(), input)
+	if w <= t.sentWatermark || input >= model.EndOfGlobalWindow {
+		return
+	}
+	for _, s := range t.senders {
+		s.flush(w)
+	}
+	t.sentWatermark = w
+	t.lateThreshold = max(t.lateThreshold, w)
 }
 
 // deferIfPaused buffers m for later replay and returns true if the task is paused. The task may already have applied

@@ -53,6 +53,9 @@ type Hooks struct {
 	// MayPauseInBatch reports whether [Op.StopsBefore] and [Op.EmitParts] may pause the task in the next batch of a port.
 	MayPauseInBatch func(port int) bool
 
+	// PausedWatermark returns a lower bound on the timestamps of future output while the operator has paused in a watermark
+	// advance. The task then forwards that bound.
+	PausedWatermark func() model.Timestamp
 	// Interrupt lets a barrier interrupt the firing of windows and timers.
 	Interrupt *InterruptHooks
 	// RestoresMidAdvance is set if the operator can continue from a checkpoint that has interrupted firing. RestoreProgress,

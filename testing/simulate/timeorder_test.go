@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -118,21 +120,31 @@ func TestSimulatedTemporalJoinsKeepTheOrderOfEachKey(t *testing.T) {
 
 // sortedInstants has the transforms of SQL's OVER on a stream.
 func sortedInstants(all model.PCollection[model.KV[string, sighting]]) {
-	var late model.LateData[model.KV[string, sighting]]
-	groups := transforms.GroupByKey(transforms.Window(all, in(windowing.Fixed{Size: time.Microsecond})), late.To())
-	timesort.InstallLateFilter[string, sighting](groups.Collection().Producer)
+	// A row is text that starts with its timestamp.
+	rows := transforms.Do(all, func(_ context.Context, e model.Element[model.KV[string, sighting]], out transforms.Output[model.KV[string, string]]) error {
+		out.Emit(model.KVOf(e.Value.Key, fmt.Sprint(int64(e.Timestamp), " ", e.Value.Value.N)))
+		return nil
+	})
+	timeOf := func(row string) model.Timestamp {
+		text, _, _ := strings.Cut(row, " ")
+		at, _ := strconv.ParseInt(text, 10, 64)
+		return model.Timestamp(at)
+	}
+
+	var late model.LateData[model.KV[string, string]]
+	groups := transforms.GroupByKey(transforms.Window(rows, in(windowing.Fixed{Size: time.Microsecond})), late.To())
+	timesort.InstallIntake[string](groups.Collection().Producer, timeOf)
 	outputDropped(late.Collection())
 
-	onTime := transforms.Map(groups, func(g model.KV[string, iter.Seq[sighting]]) model.KV[string, []sighting] {
+	onTime := transforms.Map(groups, func(g model.KV[string, iter.Seq[string]]) model.KV[string, []string] {
 		return model.KVOf(g.Key, slices.Collect(g.Value))
 	})
 	mergePeers := func(d *model.Definition) {
-		d.Functions = append(d.Functions, plan.MergesTies{Merge: func(a, b []sighting) []sighting { return append(a, b...) }})
+		d.Functions = append(d.Functions, plan.MergesTies{Merge: func(a, b []string) []string { return append(a, b...) }})
 	}
 	peers := transforms.OrderByTime(transforms.Window(onTime, in(windowing.Global{})), nil, mergePeers)
-	outputSuccessions(transforms.Map(peers, func(g model.KV[string, []sighting]) model.KV[string, string] {
-		byNumber := func(a, b sighting) int { return cmp.Compare(a.N, b.N) }
-		return model.KVOf(g.Key, fmt.Sprint(slices.SortedFunc(slices.Values(g.Value), byNumber)))
+	outputSuccessions(transforms.Map(peers, func(g model.KV[string, []string]) model.KV[string, string] {
+		return model.KVOf(g.Key, fmt.Sprint(slices.Sorted(slices.Values(g.Value))))
 	}))
 }
 

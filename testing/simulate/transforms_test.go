@@ -122,8 +122,8 @@ func matchFormatter(steps ...string) func(string, match) string {
 
 // outputDropped adds the dropped elements to the compared output. It ignores their timestamps, which come from the
 // watermark and so depend on the schedule.
-func outputDropped(late model.PCollection[model.LateElement[model.KV[string, sighting]]]) {
-	dropped := transforms.Map(late, func(l model.LateElement[model.KV[string, sighting]]) string {
+func outputDropped[V any](late model.PCollection[model.LateElement[model.KV[string, V]]]) {
+	dropped := transforms.Map(late, func(l model.LateElement[model.KV[string, V]]) string {
 		return fmt.Sprint(l.Value, " ", l.Reason)
 	})
 	simulate.Output(dropped, simulate.Reduce(numbers))

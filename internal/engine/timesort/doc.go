@@ -8,6 +8,8 @@
 //   - late records, which it emits, drops and counts.
 //   - the lookups of a temporal join, when they are due. It joins them with the versions that it stores.
 //
+// SQL's OVER has a further stage before the sorter; see intake.go.
+//
 // Invariant: the queue is empty at each checkpoint. Of the records with the same timestamp and window, those in the backing
 // operator arrived before those in the queue.
 package timesort

@@ -43,7 +43,8 @@ func ForLookups[K comparable, V any](op *engine.Op, backing engine.Receiver, del
 func (s *sorter) releaseLookups() bool {
 	for s.queue.earliest() < s.watermark && !s.op.Failed() {
 		// A batch lets the operator prefetch its keys. The task cannot pause within it, so it is short.
-		s.deliverBatch(Due, s.watermark, prefetch.BatchLen)
+		s.popBefore(s.watermark, prefetch.BatchLen)
+		s.deliver(Due, s.indexes)
 		s.op.AddToStepWork(len(s.indexes) - 1)
 		if s.op.ShouldPause() {
 			return false

@@ -1,7 +1,9 @@
 package timesort
 
 import (
+	"cmp"
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/backend"
@@ -85,6 +87,27 @@ func (t *typedRecords[K, V]) receive(batch any) {
 		}
 		s.enqueue(r.Meta.Timestamp, r.Meta.Window, record)
 	}
+}
+
+func (t *typedRecords[K, V]) sortByKey(indexes []int) {
+	keyed := make([]hashedIndex, len(indexes))
+	for position, i := range indexes {
+		keyed[position] = hashedIndex{hash: t.waiting[i].Hash, position: position, index: i}
+	}
+	sortByHash(keyed)
+	for position := range keyed {
+		indexes[position] = keyed[position].index
+	}
+}
+
+// A hashedIndex is a waiting record, with the hash of its key and its position in the queue.
+type hashedIndex struct {
+	hash            uint64
+	position, index int
+}
+
+func sortByHash(list []hashedIndex) {
+	slices.SortFunc(list, func(a, b hashedIndex) int { return cmp.Or(cmp.Compare(a.hash, b.hash), a.position-b.position) })
 }
 
 func (t *typedRecords[K, V]) deliver(indexes []int) {

@@ -1,6 +1,8 @@
 package timesort
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/model"
@@ -48,6 +50,8 @@ type records interface {
 	receive(batch any)
 	// anyWaits reports whether receive would enqueue a record of a batch.
 	anyWaits(batch any) bool
+	// sortByKey makes the records of each key adjacent, and keeps their order.
+	sortByKey(indexes []int)
 	// deliver moves records to the backing operator.
 	deliver(indexes []int)
 	// group removes records with the same timestamp and window, and divides them by key.
@@ -102,7 +106,7 @@ func (s *sorter) mustStore() bool {
 	case store == nil:
 		return false
 	}
-	return s.queue.len() >= maxRecords || s.queue.bytes > store.UnusedBytes()
+	return s.queue.len() >= maxRecords || s.queue.bytes > store.BufferBytes()
 }
 
 func (s *sorter) enqueue(at model.Timestamp, w model.Window, record slot) {
@@ -114,21 +118,30 @@ func (s *sorter) storeAll() { s.storeBefore(model.MaxTimestamp) }
 
 // storeBefore moves the records with earlier timestamps to the backing operator. None is due there, so it emits none of them.
 func (s *sorter) storeBefore(end model.Timestamp) {
-	for s.queue.earliest() < end && !s.op.Failed() {
-		s.deliverBatch(Stored, end, storeBatchLen)
+	// The backing operator may have to load all stored records of a key, which it then does only once.
+	s.popBefore(end, s.queue.len())
+	s.records.sortByKey(s.indexes)
+
+	for batch := range slices.Chunk(s.indexes, storeBatchLen) {
+		if !s.op.Failed() {
+			s.deliver(Stored, batch)
+		}
 	}
 }
 
-// deliverBatch moves at most limit records with timestamps before end to the backing operator.
-func (s *sorter) deliverBatch(reason Delivery, end model.Timestamp, limit int) {
-	s.indexes = s.indexes[:0]
+// popBefore takes at most limit records with timestamps before end out of the queue, and sets s.indexes to them.
+func (s *sorter) popBefore(end model.Timestamp, limit int) {
+	s.indexes = emptied(s.indexes)
 	for len(s.indexes) < limit && s.queue.earliest() < end {
 		s.indexes = append(s.indexes, s.queue.pop())
 	}
+}
 
+// deliver moves records that have left the queue to the backing operator.
+func (s *sorter) deliver(reason Delivery, indexes []int) {
 	onTime := s.op.Counts.OnTime
 	*s.delivery = reason
-	s.records.deliver(s.indexes)
+	s.records.deliver(indexes)
 	*s.delivery = Arrived
 	s.op.Counts.OnTime = onTime // they were counted on arrival
 }

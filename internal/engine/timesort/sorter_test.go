@@ -2,18 +2,14 @@ package timesort_test
 
 import (
 	"cmp"
-	"iter"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
-	"github.com/millrace/millrace/windowing"
 )
 
 // An event is a record of the input. Its value is its position there.
@@ -161,32 +157,5 @@ func TestTiesAreMergedOnceAcrossBarriers(t *testing.T) {
 			return engine.KeyedElement[int, []int]{Hash: uint64(e.key + 1), Key: e.key, Meta: meta, Value: []int{value}}
 		})
 		s.wantSorted(emitted, cmp.Compare)
-	}
-}
-
-func TestTheLateFilterForwardsTheOtherValuesOnArrival(t *testing.T) {
-	instants := transforms.Window(pairs(), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
-	n := transforms.GroupByKey(instants).Collection().Producer
-	timesort.InstallLateFilter[int, int](n)
-	var emitted []int
-	s := newScenario(t, 0, n, engine.Emit[model.KV[int, iter.Seq[int]]](func(_ *model.Meta, kv *model.KV[int, iter.Seq[int]]) {
-		emitted = slices.AppendSeq(emitted, kv.Value)
-	}))
-	run(s, func(e event, value int) engine.Record[int, int] {
-		w := model.Window{Start: e.at, End: e.at + 1}
-		return engine.Record[int, int]{Hash: uint64(e.key + 1), Key: e.key, Window: w, N: 1, At: e.at, Part: value}
-	})
-
-	var onTime []int
-	for value, e := range s.events {
-		if !e.isLate {
-			onTime = append(onTime, value)
-		}
-	}
-	if !slices.Equal(emitted, onTime) {
-		t.Errorf("got  %v\nwant %v", emitted, onTime)
-	}
-	if got, want := int(s.op.Counts.Dropped), len(s.events)-len(onTime); got != want {
-		t.Errorf("%d values were counted as dropped, want %d", got, want)
 	}
 }

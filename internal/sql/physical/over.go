@@ -18,6 +18,8 @@ type Over struct {
 	// Position is the position of the input, or nil. It is not among Stored.
 	Position *expr.Expr
 	Mode
+	// TimeOffset is the first ordering column of a row in time order minus its timestamp, in microseconds.
+	TimeOffset int64
 	// Retention is the microseconds after its last row at which a partition in time order is released, or 0 for never.
 	Retention        int64
 	computesSessions bool
@@ -44,6 +46,7 @@ func (p *Planner) over(n *logical.Node, o *Over, input *Node, needed logical.Col
 	case o.followsTime(input):
 		p.emit.rejectLateness(s.operator)
 		o.Timing = InTimeOrder
+		o.TimeOffset = input.times[o.Order[0].Expr.Column]
 		properties.keepTimes(input)
 		if reach, ok := o.reach(input); ok {
 			o.retain(reach, input)

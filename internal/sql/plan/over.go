@@ -125,7 +125,10 @@ func (b *builder) overInTimeOrder(o *physical.Over, rows model.PCollection[Pair]
 	// The names and kinds of these transforms are part of the stored graph.
 	instants := inWindows(b, rows, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}})
 	groups := checked(transforms.GroupByKey(instants, append(b.lateRows(o.Partition, e.Columns), peersName)...))
-	timesort.InstallLateFilter[value.Row, value.Row](groups.Collection().Producer)
+	timeOf := func(row value.Row) model.Timestamp {
+		return model.Timestamp(row.Get(e.Order[0].Column).N - o.TimeOffset)
+	}
+	timesort.InstallIntake[value.Row](groups.Collection().Producer, timeOf)
 	onTime := transforms.Map(groups, func(g model.KV[value.Row, iter.Seq[value.Row]]) model.KV[value.Row, []value.Row] {
 		return model.KVOf(g.Key, slices.Collect(g.Value))
 	}, b.names.Named("sort"))

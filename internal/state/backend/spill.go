@@ -58,13 +58,13 @@ func (d *Store) IsSpillable() bool {
 	return len(d.indexStateIDs)+len(d.budget.windowedStates)+len(d.spillableShared) > 0
 }
 
-// UnusedBytes returns the part of the memory budget that the state did not use when it was last measured. An operator may
-// fill it with data that is not state yet.
-func (d *Store) UnusedBytes() int64 {
+// BufferBytes returns the memory that an operator may fill with data that is not state yet: the part of the budget that the
+// state did not use when it was last measured, but at least a quarter. Spilled state is cheaper to update in large batches.
+func (d *Store) BufferBytes() int64 {
 	if d.spillConfig == nil {
 		return math.MaxInt64
 	}
-	return d.spillConfig.Bytes - d.spillConfig.Resident
+	return max(d.spillConfig.Bytes-d.spillConfig.Resident, d.spillConfig.Bytes/4)
 }
 
 // NotifyCommitted notifies the store that the last frozen checkpoint was committed. Nothing is spilled between Freeze and

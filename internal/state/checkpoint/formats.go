@@ -32,5 +32,6 @@ var Formats = []FormatChange{
 	// Expiring values are short rows too. A restore deletes their index of due times, and sweeps rewrite their long rows.
 	{8, "defe77c6/sequences"},
 	// The state of a SQL join is in pages, whatever its plan version. A ledger can have a log, and abridged rows.
+	// The waiting rows of OVER can be in the windows of their seconds.
 	{9, "a1d8d851/windows"},
 }

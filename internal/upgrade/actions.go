@@ -108,7 +108,7 @@ func (u *planner) mustRewrite(in *Input) bool {
 	}
 	s := u.subjectOf(in)
 	resumesRewrite := s.saved != nil && s.saved.Rewrite
-	codeAfterTapsChanged := s.wasRequested() || s.hasOtherChecks() || !u.isNewInput(in) && s.hasNewRevision()
+	codeAfterTapsChanged := s.wasRequested() || s.hasOtherChecks() || s.hasOtherColumns() || !u.isNewInput(in) && s.hasNewRevision()
 	return resumesRewrite || codeAfterTapsChanged || u.evidence.Doubts[in].InexactLedger
 }
 

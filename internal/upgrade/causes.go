@@ -77,6 +77,7 @@ var causeRules = []causeRule{
 	{note(OtherRows), subject.hasOtherDigests, subject.urgencyOfOtherRows},
 	{note(OtherIntervals), subject.hasOtherIntervals, subject.urgencyOfOtherRows},
 	{note(OtherRowsOrTimestamps), subject.hasOtherChecks, subject.urgencyOfOtherRows},
+	{note(OtherColumns), subject.hasOtherColumns, always(optional)},
 	{note(OtherTransforms), subject.hasOtherTransforms, always(optional)},
 	{note(OtherCombiner), subject.hasOtherCombinerType, always(optional)},
 	{note(OtherResults), subject.hasOutdatedResults, subject.urgencyOfOtherResults},

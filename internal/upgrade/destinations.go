@@ -79,6 +79,14 @@ func (s subject) hasOtherDestinationKey() bool {
 	return isRekeyed(s.savedTransforms[s.in.Node.Name], s.in.Node)
 }
 
+// hasOtherColumns reports whether the fields of a mirror's rows go to other columns than before, as after a field is renamed
+// or gets a tag. The rows may still have the same encoding, and so the same digest.
+func (s subject) hasOtherColumns() bool {
+	before := s.savedTransforms[s.in.Node.Name].Destination
+	now := s.in.Node.Destination
+	return s.saved != nil && before != nil && now != nil && before.Columns != nil && !slices.Equal(before.Columns, now.Columns)
+}
+
 // needsComparison reports whether the destination of a mirror may have rows that its ledger does not account for.
 func (u *planner) needsComparison(in *Input) bool {
 	saved := u.savedTransforms[in.Node.Name].Destination

@@ -54,6 +54,7 @@ var (
 	NewRevision           = newReason("its revision has changed")
 	EditedStatement       = newReason("the SQL that it is computed from has been edited")
 	MovedDestination      = newReason("its destination has moved, and receives all rows")
+	OtherColumns          = newReason("the fields of its rows now have other columns, so it receives all rows")
 	OtherDestinationKey   = newReason("the key of its destination has changed, so it receives all rows")
 	NewConsumer           = newReason("it is new")
 	NewInput              = newReason("it has a new input")

@@ -129,6 +129,8 @@ type Destination struct {
 	Location string
 	Server   string
 	Key      []string
+	// Columns has the column of each field of a row, or is empty.
+	Columns []string
 	// Exclusive is set if the job was declared to be the only writer.
 	Exclusive bool
 	// Unverified is set if the table must be compared with the result, or differed at the last comparison.

@@ -149,18 +149,13 @@ func (s *topicSink) MirrorDestination() *mirror.Destination {
 	if s.Topic != "" {
 		location = "topic " + s.Topic
 	}
-	return &mirror.Destination{Location: location, IsEmpty: s.isEmpty}
+	return &mirror.Destination{Location: location, IsEmpty: s.isEmpty, KeyRows: mirror.NewKeyRows(copyTombstone)}
 }
 
-// KeyRows implements [mirror.KeyDeleter]. A tombstone has everything but the value.
-func (s *topicSink) KeyRows() *mirror.KeyRows {
-	if !s.Upserts {
-		return nil
-	}
-	return mirror.NewKeyRows(func(to, from *Record) {
-		*to = *from
-		to.Value = nil
-	})
+// copyTombstone sets *to to the parts of a record that its tombstone has.
+func copyTombstone(to, from *Record) {
+	*to = *from
+	to.Value = nil
 }
 
 // FormatRow implements [mirror.RowFormatter].

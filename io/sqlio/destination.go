@@ -93,7 +93,8 @@ type mirroredTable struct {
 func (t mirroredTable) describe(row reflect.Type, ownership Ownership) *mirror.Destination {
 	return &mirror.Destination{
 		Location: "table " + t.upserter.table, Key: t.upserter.keyColumns, Ownership: mirror.Ownership(ownership),
-		IsEmpty: t.isEmpty, Open: t.open, Row: row, TakeDoubt: func() bool { return t.sink.hasDoubt.Swap(false) },
+		IsEmpty: t.isEmpty, Open: t.open, Row: row, FormatKey: t.sink.formatKey,
+		TakeDoubt: func() bool { return t.sink.hasDoubt.Swap(false) },
 	}
 }
 

@@ -10,15 +10,7 @@ import (
 
 // This file lets the state directory omit the other columns from its record of a mirror's rows.
 
-// KeyRows implements [mirror.KeyDeleter].
-func (s *typedSink[T]) KeyRows() *mirror.KeyRows { return s.database.keyRows }
-
-// UseKeyRows implements [mirror.DynamicKeyDeleter], for the result of [Target.MirrorSink].
-func (s *typedSink[T]) UseKeyRows(k *mirror.KeyRows) { s.database.keyRows = k }
-
-// FormatKey implements [mirror.KeyFormatter], for a mirror.
-func (s *typedSink[T]) FormatKey(row any) string { return s.database.formatKey(row) }
-
+// formatKey shows the key columns of a mirror's row.
 func (d *database) formatKey(row any) string {
 	reader, _ := d.upserter.keyReader() // the mirror has checked it
 	isKey := func(field int) bool { return slices.Contains(reader.keyFieldIndexes, field) }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/util/lists"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
@@ -32,8 +33,8 @@ type MirrorOptions struct {
 //
 // It writes [transforms.Changes] with [UpsertChanges], and has the guarantees of [Sink].
 //
-// If Table or Key changes, the direct runner writes all rows again. When the mirror is new, has changed in that way, or
-// has been corrected or restored, the runner compares the table's keys with the result once the input has loaded. If the
+// If Table, Key or the columns of T change, the direct runner writes all rows again. When the mirror is new, or has been
+// changed, corrected or restored, the runner compares the table's keys with the result once the input has loaded. If the
 // table has rows that the result lacks, the job stops until [Ownership] is declared. A new mirror that cannot be compared
 // needs a table that is empty or [Shared].
 //
@@ -61,13 +62,14 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 		return
 	}
 	d.isKVKey = isKV(reflect.TypeFor[T]()) && slices.Equal(keys.keyFieldIndexes, []int{0})
-	d.keyRows = keyRowsOf(reflect.TypeFor[T](), keys)
 
 	table := mirroredTable{
 		db: db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()},
 		tableRow: func(row any) any { return row }, sink: d,
 	}
 	d.destination = table.describe(reflect.TypeFor[T](), opts.Ownership)
+	d.destination.KeyRows = keyRowsOf(reflect.TypeFor[T](), keys)
+	d.destination.Columns = lists.Map(keys.fields, func(f field) string { return f.column })
 	d.destination.DeclareExclusive = "MirrorOptions.Ownership to sqlio.Exclusive"
 	d.destination.DeclareShared = "MirrorOptions.Ownership to sqlio.Shared"
 	transforms.Write(transforms.Changes(rows), s, transformOpts...)

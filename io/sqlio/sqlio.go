@@ -150,8 +150,6 @@ type database struct {
 	hasUniqueKeys bool
 	// destination is nil unless the sink mirrors a table.
 	destination *mirror.Destination
-	// keyRows is nil unless the sink mirrors a table, and can tell the key columns of its rows from the others.
-	keyRows *mirror.KeyRows
 
 	// hasDoubt is set if a new key has selected a stored row that may belong to another key.
 	hasDoubt atomic.Bool

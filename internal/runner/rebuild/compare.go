@@ -36,7 +36,7 @@ type Comparison struct {
 // A Collision is a pair of rows that the destination stores under one key.
 type Collision struct {
 	Key string
-	// Rows are pointers. They may be key rows; see [mirror.KeyDeleter].
+	// Rows are pointers. They may be key rows; see [mirror.KeyRows].
 	Rows [2]any
 }
 

@@ -142,7 +142,7 @@ func hasExactLedgers(from Source, in *describe.Input, saved *upgrade.TableInput)
 	return true, nil
 }
 
-// hasOtherKeys reports whether a sink of upserts now gives a row in its ledger another key. SQL is exempt: its rows have
+// hasOtherKeys reports whether a sink with keys now gives a row in its ledger another key. SQL is exempt: its rows have
 // one type for all columns, and its sinks declare their keys.
 func hasOtherKeys(from Source, in *describe.Input, saved *upgrade.TableInput) (bool, error) {
 	if saved == nil || len(in.Taps) != 1 || plan.OperatorOf(in.Node) != nil {
@@ -151,7 +151,14 @@ func hasOtherKeys(from Source, in *describe.Input, saved *upgrade.TableInput) (b
 	tap := in.Taps[0]
 	l := ledger(saved.Taps[0].Ledger)
 	migration, err := compat.RowMigration(tap, saved.Taps[0].Schema)
-	if err != nil || l == 0 || tap.Edge != in.Consumer || tap.Destination != engine.UniqueKeys { // the decision reports the error
+	if err != nil || l == 0 { // the decision reports the error
+		return false, nil
+	}
+
+	// A sink of upserts may have another key function. A mirror declares its key columns, but a migration can lose their values.
+	takesUpserts := tap.Edge == in.Consumer && tap.Destination == engine.UniqueKeys
+	migratesOwnKey := migration != nil && tap.UnhashedKeys && saved.Taps[0].UnhashedKeys
+	if !takesUpserts && !migratesOwnKey {
 		return false, nil
 	}
 	decode := tap.Coder.Decode

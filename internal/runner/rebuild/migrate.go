@@ -42,6 +42,9 @@ func (r *Records) migrate(tap *engine.Tap, convertsType bool) error {
 		return old.ledger.drop(r.store)
 	case convertsType && migration != nil:
 		decode = migration.Decode
+		if old.saved.IsAbridged {
+			decode = withoutHash(decode)
+		}
 	case old.saved.UnhashedKeys == tap.UnhashedKeys && old.saved.IsAbridged == tap.IsAbridged():
 		return nil
 	}
@@ -89,4 +92,13 @@ func (r *Records) convertRows(tap *engine.Tap, from *record, decode func(src []b
 		return err
 	}
 	return r.flush(tap, rec)
+}
+
+// withoutHash returns a decoder of abridged rows that replaces their hash by one that no row has. A hash covers only the
+// encoding of a row, which can have another meaning in another type.
+func withoutHash(decode func(src []byte, row any) ([]byte, error)) func(src []byte, row any) ([]byte, error) {
+	return func(src []byte, row any) ([]byte, error) {
+		hash, err := decode(src, row)
+		return make([]byte, len(hash)), err
+	}
 }

@@ -2,14 +2,9 @@ package mirror
 
 import "reflect"
 
-// A KeyDeleter is a sink that may need only the key of a row to delete it. The state directory then keeps a key row and a
-// digest in place of each row that the sink has received, and an upgrade retracts that key row.
-type KeyDeleter interface {
-	// KeyRows returns nil if a deletion needs the whole row. It does no I/O.
-	KeyRows() *KeyRows
-}
-
-// KeyRows describes the key rows of a [KeyDeleter]: its rows, without the parts that a deletion ignores.
+// KeyRows describes the key rows of a sink that deletes by key: its rows, without the parts that a deletion ignores. The state
+// directory keeps a key row and a digest in place of each row that such a sink has received, and an upgrade retracts that
+// key row.
 type KeyRows struct {
 	// Type is the type of a row. For a sink of changes, that is one side of a change.
 	Type reflect.Type
@@ -23,16 +18,13 @@ func NewKeyRows[T any](copyKeyRow func(to, row *T)) *KeyRows {
 	return &KeyRows{Type: reflect.TypeFor[T](), Copy: func(to, row any) { copyKeyRow(to.(*T), row.(*T)) }}
 }
 
-// KeyRowsOf returns nil unless s is a sink that deletes by key.
+// KeyRowsOf returns nil unless s is a sink that deletes by key, or stands in for one with a method KeyRows.
 func KeyRowsOf(s any) *KeyRows {
-	if d, ok := s.(KeyDeleter); ok {
-		return d.KeyRows()
+	if standIn, ok := s.(interface{ KeyRows() *KeyRows }); ok {
+		return standIn.KeyRows()
+	}
+	if d := OfSink(s); d != nil {
+		return d.KeyRows
 	}
 	return nil
 }
-
-// A DynamicKeyDeleter is a [KeyDeleter] whose caller defines the layout of its rows.
-type DynamicKeyDeleter interface{ UseKeyRows(*KeyRows) }
-
-// A KeyFormatter is a sink that shows the key of a row or key row as its destination would receive it.
-type KeyFormatter interface{ FormatKey(row any) string }

@@ -36,6 +36,8 @@ type Destination struct {
 	Location, Server string
 	// Key lists the key columns. It is empty if the key has no columns, like that of a Kafka record.
 	Key []string
+	// Columns has the column of each field of a row, in their order. It is empty if rows name their own columns.
+	Columns []string
 
 	Ownership Ownership
 	// DeclareExclusive and DeclareShared are the settings that select an Ownership, for messages. They are empty if the
@@ -47,6 +49,10 @@ type Destination struct {
 	// Open returns a reader for rows of type Row. It is nil if the table's keys cannot be read.
 	Open func(context.Context) (Reader, error)
 	Row  reflect.Type
+	// FormatKey, if set, shows the key of such a row as the table would receive it.
+	FormatKey func(row any) string
+	// KeyRows is nil if a deletion needs the whole row.
+	KeyRows *KeyRows
 	// TakeDoubt, if set, reports whether a commit since its last call may have overwritten the row of another key.
 	TakeDoubt func() bool
 }

@@ -36,6 +36,8 @@ type Destination struct {
 	Location string   `json:"location"`
 	Server   string   `json:"server,omitempty"`
 	Key      []string `json:"key,omitempty"`
+	// Columns has the column of each field of a row, or is empty.
+	Columns []string `json:"columns,omitempty"`
 	// Exclusive is set if the job was declared to be the only writer.
 	Exclusive bool `json:"exclusive,omitempty"`
 	// Unverified is set if the table must be compared with the result, or differed at the last comparison.

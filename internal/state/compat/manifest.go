@@ -89,5 +89,5 @@ func (u *Upgrade) Describe(in *describe.Input) checkpoint.TableInput {
 
 // DescribeDestination returns the record of a destination for a new checkpoint.
 func DescribeDestination(d *mirror.Destination) checkpoint.Destination {
-	return checkpoint.Destination{Location: d.Location, Server: d.Server, Key: d.Key, Exclusive: d.Ownership == mirror.Exclusive}
+	return checkpoint.Destination{Location: d.Location, Server: d.Server, Key: d.Key, Columns: d.Columns, Exclusive: d.Ownership == mirror.Exclusive}
 }

@@ -126,7 +126,7 @@ func addSink(out *upgrade.Node, n *model.Node) {
 	out.TakesUpserts = takesUpserts(n)
 	out.Target = exclusiveDestinationOf(n)
 	if d := mirror.Of(n); d != nil {
-		out.Destination = &upgrade.Destination{Location: d.Location, Server: d.Server, Key: d.Key, Exclusive: d.Ownership == mirror.Exclusive}
+		out.Destination = &upgrade.Destination{Location: d.Location, Server: d.Server, Key: d.Key, Columns: d.Columns, Exclusive: d.Ownership == mirror.Exclusive}
 	}
 }
 

@@ -76,7 +76,7 @@ func write(t *script.Table, out script.Output) error {
 	switch {
 	case out.Updating:
 		s := target.MirrorSink(db, name)
-		s.(mirror.DynamicKeyDeleter).UseKeyRows(keyRowsOf(target.Key))
+		mirror.OfSink(s).KeyRows = keyRowsOf(target.Key)
 		if out.HasUniqueKeys {
 			s.(mirror.UniqueKeySink).AssumeUniqueKeys()
 		}

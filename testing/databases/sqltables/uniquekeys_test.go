@@ -213,7 +213,7 @@ func TestAnEditMakesSharedKeysUnique(t *testing.T) {
 
 func TestAJobWithoutAKeyStageMovesToKafkaAndBack(t *testing.T) {
 	r := newRoster(t, 5000)
-	r.exec("UPDATE teams SET name = repeat(name, 8)") // the stage then spills while it is filled
+	r.exec("UPDATE teams SET name = repeat(name, 8)") // the rows are then large enough for the stage to spill
 	script := r.script(uniqueMembers)
 	isComplete := func(output string) {
 		t.Helper()

@@ -241,6 +241,7 @@ func (s *substitute) MirrorDestination() *mirror.Destination {
 	d := *original
 	d.Ownership = mirror.Shared
 	d.Open = nil
+	d.KeyRows = nil // a Destination identifies overwritten rows by their values
 	d.IsEmpty = func(context.Context) (bool, error) { return len(s.to.rows) == 0, nil }
 	return &d
 }

@@ -54,13 +54,13 @@ func (c *Comparer) judgeCollision(m *mirrorState, collision *rebuild.Collision, 
 	}
 	return mirror.Errorf(m.input.Node, "two rows have the same key in %s, which stores it as %s: %s and %s; "+
 		"use a longer key or a column type that distinguishes them, or keep one row for each key, as DISTINCT ON does in SQL",
-		mirror.Describe(m.destination.Location, m.destination.Key), collision.Key, formatKey(m.input.Node, collision.Rows[0]), formatKey(m.input.Node, collision.Rows[1]))
+		mirror.Describe(m.destination.Location, m.destination.Key), collision.Key, formatKey(m.destination, collision.Rows[0]), formatKey(m.destination, collision.Rows[1]))
 }
 
 // formatKey shows the key of a row, or else the whole row.
-func formatKey(sink *model.Node, row any) string {
-	if formatter, ok := sink.Spec.(interface{ Writes() any }).Writes().(mirror.KeyFormatter); ok {
-		return formatter.FormatKey(row)
+func formatKey(d *mirror.Destination, row any) string {
+	if d.FormatKey != nil {
+		return d.FormatKey(row)
 	}
 	text, err := json.Marshal(row)
 	if err != nil {

@@ -30,11 +30,15 @@ type job struct {
 	stop        func()
 	// awaited, if set, delays the stop until the result has that row, because a bounded input may be read after the log.
 	awaited Line
+	// awaitedRows delays the stop until the result has so many rows, because a stop can interrupt a large watermark advance.
+	awaitedRows int
 	// fixed, if set, holds the options of a bounded table with that name and one order.
 	fixed []streamsql.TableOption
 	// delay is the distance of the watermark from the last order. sourceBatch is that of the runner.
 	delay       time.Duration
 	sourceBatch int
+	// report is that of the last run.
+	report runners.Report
 
 	mu   sync.Mutex
 	rows map[Line]int // the net result of all runs
@@ -64,7 +68,7 @@ func (r *logReader) Read(_ context.Context, _ int, emit func(*Order, model.Times
 	if r.next == len(r.orders) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.awaited == "" || r.rows[r.awaited] > 0 {
+		if (r.awaited == "" || r.rows[r.awaited] > 0) && len(r.rows) >= r.awaitedRows {
 			r.stop()
 		}
 		return source.Status{ResumeAfter: time.Millisecond}, nil
@@ -100,7 +104,8 @@ func (j *job) run(sql string, orders ...Order) (string, error) {
 		maps.DeleteFunc(j.rows, func(row Line, n int) bool { return n == 0 || row == "" })
 	}, model.Name(j.sink))
 	runner := direct.Runner{Stop: stop, Checkpoints: j.checkpoints, SourceBatch: j.sourceBatch, Logger: slog.New(slog.DiscardHandler)}
-	_, err := runner.Run(context.Background(), &p)
+	report, err := runner.Run(context.Background(), &p)
+	j.report = report
 	if err == runners.ErrStopped {
 		err = nil
 	}

@@ -37,8 +37,15 @@ func (j *job) wantSuccessions(t *testing.T) {
 	for id := range waitingOrders {
 		want = append(want, fmt.Sprint(id, id|1, 2*(id/2/3+1)))
 	}
+	j.wantAfterALeap(t, want, successions)
+}
+
+// wantAfterALeap moves the watermark past all orders, and checks the result.
+func (j *job) wantAfterALeap(t *testing.T, want []string, sql string) {
+	t.Helper()
 	slices.Sort(want)
-	j.want(t, strings.Join(want, "; "), successions, Order{-1, "", 0, at(day)})
+	j.awaitedRows = len(want)
+	j.want(t, strings.Join(want, "; "), sql, Order{-1, "", 0, at(day)})
 }
 
 func TestWindowFunctionsSortMoreWaitingRowsThanFitInMemory(t *testing.T) {
@@ -55,8 +62,25 @@ func TestWindowFunctionsOrderWaitingResultsOfWindows(t *testing.T) {
 	for id := 6; id < waitingOrders; id += 2 {
 		want = append(want, fmt.Sprint(id/2%3, id, id-6))
 	}
-	slices.Sort(want)
-	newWaitingJob(t).want(t, strings.Join(want, "; "), sql, Order{-1, "", 0, at(day)})
+	newWaitingJob(t).wantAfterALeap(t, want, sql)
+}
+
+func TestReleasingACrowdedSecondDoesNotLoadAKeyForEachRow(t *testing.T) {
+	const rows, shops = 8000, 8
+	j := newJob(t)
+	j.delay = time.Hour
+	j.checkpoints.Memory = 256 << 10
+	for _, id := range rand.New(rand.NewPCG(1, 1)).Perm(rows) {
+		j.orders = append(j.orders, Order{id, fmt.Sprint(id % shops), 1, at(1) + model.Timestamp(id)})
+	}
+
+	// The result has only the rows that are out of order, and the last one of each shop.
+	sql := fmt.Sprintf("SELECT concat(id) FROM orders QUALIFY id - lag(id) OVER (PARTITION BY shop ORDER BY at) <> %d OR id >= %d", shops, rows-shops)
+	j.want(t, "", sql)
+	j.wantAfterALeap(t, strings.Fields("7992 7993 7994 7995 7996 7997 7998 7999"), sql)
+	if loaded := j.report.Checkpoints.Paging.Loaded; loaded == 0 || loaded > rows/10 {
+		t.Errorf("%d entries were read back for %d rows", loaded, rows)
+	}
 }
 
 // testdata/waiting is a checkpoint of that job, in which most rows are in the windows of their seconds. Every later version must

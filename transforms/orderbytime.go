@@ -3,6 +3,7 @@ package transforms
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/engine/dofn"
 	"github.com/millrace/millrace/internal/engine/timesort"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
@@ -43,7 +44,7 @@ func OrderByTime[K comparable, V any](c model.PCollection[model.KV[K, V]], ties 
 	stored := orderByTime[K, V]{&timesort.Ties[V]{Compare: ties}, state.NewOrderedList[V]("waiting"), state.NewEventTimer("passed")}
 	out := parDoKeyed(c, orderByTimeKind, model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, stored, opts)
 	if added := out.Collection(); added != nil {
-		timesort.InstallForOrderByTime[K](added.Producer, stored.ties)
+		timesort.InstallForOrderByTime[K](added.Producer, stored.ties, dofn.RunKeysAhead)
 	}
 	return out
 }

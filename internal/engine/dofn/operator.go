@@ -64,6 +64,7 @@ type keyedOp struct {
 	prefetcher  prefetch.Prefetcher
 
 	prefetchesEarly bool // see PrefetchEarly
+	runsKeysAhead   bool // see RunKeysAhead
 }
 
 // A keyedWindow holds the state of one key and window. It is kept small because windows dominate the memory use of

@@ -31,8 +31,8 @@ func (t *Ties[V]) Resolve(values []V) []V {
 }
 
 // InstallForOrderByTime adds a sorter to n, which is an OrderByTime whose backing operator also uses the given ties. It
-// completes them if n has the annotation [plan.MergesTies].
-func InstallForOrderByTime[K comparable, V any](n *model.Node, ties *Ties[V]) {
+// completes them if n has the annotation [plan.MergesTies]. It calls configure once that operator has been built for a task.
+func InstallForOrderByTime[K comparable, V any](n *model.Node, ties *Ties[V], configure func(*engine.Op)) {
 	ties.merge, _ = plan.TieMergerOf(n).(func(a, b V) V)
 
 	// A side input delays the elements of the backing operator.
@@ -44,6 +44,7 @@ func InstallForOrderByTime[K comparable, V any](n *model.Node, ties *Ties[V]) {
 	newBacking := x.NewReceiver
 	x.NewReceiver = func(op *engine.Op, outs [][]any) engine.Receiver {
 		s := newSorter(op, newBacking(op, outs))
+		configure(op)
 		records := newTypedRecords[K, V](s)
 		records.emit = newEmit[K](op, outs[0], ties)
 		s.records = records

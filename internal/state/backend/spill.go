@@ -58,6 +58,11 @@ func (d *Store) IsSpillable() bool {
 	return len(d.indexStateIDs)+len(d.budget.windowedStates)+len(d.spillableShared) > 0
 }
 
+// IsNearlyFull reports whether the state used most of the memory budget when it was last measured.
+func (d *Store) IsNearlyFull() bool {
+	return d.spillConfig != nil && d.spillConfig.Resident > d.spillConfig.Bytes-d.spillConfig.Bytes/4
+}
+
 // BufferBytes returns the memory that an operator may fill with data that is not state yet: the part of the budget that the
 // state did not use when it was last measured, but at least a quarter. Spilled state is cheaper to update in large batches.
 func (d *Store) BufferBytes() int64 {

@@ -44,7 +44,7 @@ func (o Options) addOptionFlags(fs *flag.FlagSet) {
 	if *o.SourceBatch > 0 {
 		batch = strconv.Itoa(*o.SourceBatch)
 	}
-	CountFlag(fs, o.SourceBatch, "source-batch", "`number` of elements read between two watermark updates; 1 makes lateness exact, and is slower (default "+batch+")", 1)
+	CountFlag(fs, o.SourceBatch, "source-batch", "`number` of elements read between two watermark updates; 1 makes the lateness of a bounded source exact, and is slower (default "+batch+")", 1)
 	fs.StringVar(o.StateDir, "state-dir", *o.StateDir, "`directory` for state and checkpoints; the job resumes from its newest checkpoint (default: state only in memory)")
 	bytesFlag(fs, o.StateMemory, "state-memory", "`bytes` of state to keep in memory, such as 256MB or 2GB; except for SQL on files, needs -state-dir (default 1GB, or less under a container's memory limit), or -local-dir on Kafka and Flink (default all)")
 	DurationFlag(fs, o.CheckpointEvery, "checkpoint-every", "checkpoint `interval`, at least 1ms; the direct runner needs -state-dir (default 10s)", time.Millisecond)

@@ -28,8 +28,8 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 		}
 		g.watermark = max(g.watermark, min(due.At, watermark))
 		g.processDueWindow(&due, binding.EventTime)
-		if g.runsKeysAhead {
-			g.runAhead(due, watermark)
+		if g.runsKeysAhead && g.op.Store().IsNearlyFull() {
+			keywindows.CatchUpWindow(g, g.op, g.keys, &g.watermark, due, watermark)
 		}
 		if g.evictExcess(); g.op.ShouldPause() {
 			return

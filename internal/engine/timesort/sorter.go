@@ -172,7 +172,7 @@ func (s *sorter) release() bool {
 	backingDue := s.Receiver.NextWatermark()
 	for at := s.queue.earliest(); at < s.watermark; at = s.queue.earliest() {
 		// Alternating with the queue would make the backing operator load its keys again and again.
-		if backingDue <= s.watermark && s.isShortOfMemory() {
+		if backingDue <= s.watermark && s.op.Store().IsNearlyFull() {
 			s.storeBefore(s.watermark)
 			return !s.op.Failed()
 		}
@@ -201,11 +201,6 @@ func (s *sorter) release() bool {
 		}
 	}
 	return true
-}
-
-func (s *sorter) isShortOfMemory() bool {
-	store := s.op.Store()
-	return store != nil && store.IsNearlyFull()
 }
 
 // popGroup takes the records with the first timestamp and window out of the queue.

@@ -58,9 +58,10 @@ func (d *Store) IsSpillable() bool {
 	return len(d.indexStateIDs)+len(d.budget.windowedStates)+len(d.spillableShared) > 0
 }
 
-// IsNearlyFull reports whether the state used most of the memory budget when it was last measured.
+// IsNearlyFull reports whether the state used most of the memory budget when it was last measured, so that a buffer
+// of [Store.BufferBytes] would exceed it. A nil Store has no budget.
 func (d *Store) IsNearlyFull() bool {
-	return d.spillConfig != nil && d.spillConfig.Resident > d.spillConfig.Bytes-d.spillConfig.Bytes/4
+	return d != nil && d.spillConfig != nil && d.spillConfig.Resident+d.BufferBytes() > d.spillConfig.Bytes
 }
 
 // BufferBytes returns the memory that an operator may fill with data that is not state yet: the part of the budget that the

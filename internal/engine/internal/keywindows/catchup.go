@@ -82,14 +82,38 @@ func (c perKeyWatermarkAdvancer) fireDueWorkForKey(k backend.Entry, clock int, t
 	// guarantee progress, postpone the next time check until a fraction of the windows have been processed.
 	c.op.PostponeTimeCheck(len(open) / 16)
 	for due, ok := q.PopDue(to); ok && !c.op.Failed(); due, ok = q.PopDue(to) {
-		if clock == backend.EventTime {
-			*c.watermark = max(*c.watermark, due.At)
-		}
-		c.RunWakeup(due, clock)
-		if c.op.AddToStepWork(1); c.op.WorkLimitReached() && !c.op.Failed() {
+		c.fire(due, clock)
+		if c.op.WorkLimitReached() && !c.op.Failed() {
 			return false
 		}
 		note(due.Window)
 	}
 	return true
+}
+
+// maxWakeupsAhead bounds the work of [CatchUpWindow], within which the task cannot pause.
+const maxWakeupsAhead = 1 << 12
+
+// CatchUpWindow runs the further event-time wakeups, up to a target, of the key and window of a wakeup that has just run. It
+// leaves the key's other windows alone, because listing them at each wakeup would take quadratic time.
+func CatchUpWindow(s WakeupScheduler, op *engine.Op, keys *backend.Table, watermark *model.Timestamp, due timequeue.Entry[backend.Entry], target model.Timestamp) {
+	c := perKeyWatermarkAdvancer{WakeupScheduler: s, op: op, keys: keys, watermark: watermark}
+	ofOtherKeys := *watermark
+	for n := 0; n < maxWakeupsAhead && keys.Has(due.Payload) && !op.Failed(); n++ {
+		due.At = c.WakeupTime(due.Payload, due.Window, backend.EventTime)
+		if due.At > target {
+			break
+		}
+		c.fire(due, backend.EventTime)
+	}
+	*watermark = ofOtherKeys
+}
+
+// fire runs a wakeup ahead of those of other keys.
+func (c perKeyWatermarkAdvancer) fire(due timequeue.Entry[backend.Entry], clock int) {
+	if clock == backend.EventTime {
+		*c.watermark = max(*c.watermark, due.At)
+	}
+	c.RunWakeup(due, clock)
+	c.op.AddToStepWork(1)
 }

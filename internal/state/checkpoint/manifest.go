@@ -38,6 +38,8 @@ type Manifest struct {
 	Finished bool
 	// Draining is set if the job was being drained. Sources must not resume reading, even if they have Splits.
 	Draining bool
+	// InputEnded is set with Draining if the sources have ended without a request, so that no input is missing.
+	InputEnded bool
 	// Program identifies the executable and the arguments that the digests in Transforms were last verified with. It is ""
 	// if the checkpoint has no digests.
 	Program string
@@ -162,6 +164,7 @@ type encodedManifest struct {
 	KeyGroups  int                `json:"keyGroups"`
 	Finished   bool               `json:"finished,omitempty"`
 	Draining   bool               `json:"draining,omitempty"`
+	InputEnded bool               `json:"input_ended,omitempty"`
 	Program    string             `json:"program,omitempty"`
 	Servers    []string           `json:"servers,omitzero"`
 	Transforms []encodedTransform `json:"transforms"`
@@ -296,7 +299,7 @@ func mapSlice[A, B any](in []A, f func(A) B) []B {
 // encode returns m as JSON whose last field is the checksum of everything before it.
 func (m *Manifest) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(encodedManifest{
-		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining, Program: m.Program,
+		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining, InputEnded: m.InputEnded, Program: m.Program,
 		Servers:    m.Servers,
 		Transforms: mapSlice(m.Transforms, encodeTransform),
 		Stages: mapSlice(m.Stages, func(s Stage) encodedStage {
@@ -370,7 +373,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("the manifest is corrupt: %w", err)
 	}
 	return &Manifest{
-		Format: e.Format, ID: e.ID, Savepoint: e.Savepoint, Created: e.Created, KeyGroups: e.KeyGroups, Finished: e.Finished, Draining: e.Draining, Program: e.Program,
+		Format: e.Format, ID: e.ID, Savepoint: e.Savepoint, Created: e.Created, KeyGroups: e.KeyGroups, Finished: e.Finished, Draining: e.Draining, InputEnded: e.InputEnded, Program: e.Program,
 		Servers:    e.Servers,
 		Transforms: mapSlice(e.Transforms, decodeTransform),
 		Stages: mapSlice(e.Stages, func(s encodedStage) Stage {

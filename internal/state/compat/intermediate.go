@@ -40,7 +40,10 @@ func (u *Upgrade) forwardsCorrections(n *model.Node) bool {
 // since the checkpoint that f restores. The stages argument holds the progress of those transforms. All others keep their
 // saved descriptions, so that the next start still applies their changes.
 func (u *Upgrade) IntermediateManifest(f *RestorePlan, all totals.ByTransform, stages []checkpoint.Stage, ran func(*model.Node) bool) *checkpoint.Manifest {
-	m := &checkpoint.Manifest{KeyGroups: f.From.KeyGroups, Draining: f.From.Draining, Transforms: f.TransformsWithTotals(all), Stages: slices.Clone(f.From.Stages)}
+	m := &checkpoint.Manifest{
+		KeyGroups: f.From.KeyGroups, Draining: f.From.Draining, InputEnded: f.From.InputEnded,
+		Transforms: f.TransformsWithTotals(all), Stages: slices.Clone(f.From.Stages),
+	}
 	m.Servers = f.From.Servers
 	for i, n := range u.plan.Pipeline.Nodes() {
 		t, saved := &m.Transforms[i], f.transform(n.Name)

@@ -181,7 +181,7 @@ func TestAMirrorReceivesAllRowsIfItsFieldsHaveOtherColumns(t *testing.T) {
 	w := newWorldOfThreeOrders(t, true)
 	s := netAmounts(w)
 	s.columns = []string{"id", "net", "gross"}
-	w.mustRun(s.version(0, netFirstOf))
+	w.restoreSample("columns", s.version(0, netFirstOf))
 
 	s.columns = []string{"id", "gross", "net"}
 	s.rowOf = func(r *netFirst) row { return model.KVOf(r.ID, r.Gross) }

@@ -1,11 +1,13 @@
 package upgrades
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -169,4 +171,42 @@ func TestSinksAreNotCorrectedFromAPresumedLoad(t *testing.T) {
 	w.add("regions", 2, 0)
 	w.loadUntilLogged(joined(true), "the upgrade is complete")
 	w.wantWrites(thirdOrderDeleted)
+}
+
+// newWorldWhoseInputEnds returns a world with an exclusive mirror, and a version that joins it with a new table. The mirror has a
+// row of another writer. After a drain, which may skip input, that row would stop the job.
+func newWorldWhoseInputEnds(t *testing.T) (w *world, joined func(*model.Pipeline)) {
+	w = newWorld(t)
+	w.add("orders", 1, 10, 2, 20)
+	w.add("regions", 1, 0)
+	w.mustRun(movedTo(w, "rows", mirror.Exclusive))
+	w.db("rows").counts[row{Key: 7, Value: 70}] = 1
+	w.redeploy()
+	w.ended = true
+	return w, func(p *model.Pipeline) {
+		kept := transforms.Join(w.table(p, "orders"), w.table(p, "regions"), func(k, v, _ int64) row { return model.KVOf(k, v) })
+		tableSink{changeSink{w.db("rows")}, "out", "id", mirror.Exclusive}.write(kept)
+	}
+}
+
+func TestAnInputThatEndsDuringTheLoadIsComplete(t *testing.T) {
+	w, joined := newWorldWhoseInputEnds(t)
+	w.mustRun(joined)
+	w.db("rows").want(1, 10)
+}
+
+// The sample is from a job that was killed between the end of its input and the correction.
+func TestAnInputThatHasEndedDuringTheLoadIsCompleteAfterACrash(t *testing.T) {
+	w, joined := newWorldWhoseInputEnds(t)
+	if *record {
+		w.killAfter.Store(1)
+		if _, err := w.run(joined); !errors.Is(err, errKilled) {
+			t.Fatal(err)
+		}
+		w.saveSample("inputended")
+	}
+	w.runner.Checkpoints.Dir = t.TempDir()
+	w.restoreSample("inputended", joined)
+	w.mustRun(joined)
+	w.db("rows").want(1, 10)
 }

@@ -49,7 +49,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, purpos
 	if err := d.quarantined.Write(x.ID); err != nil {
 		return err
 	}
-	if d.draining {
+	if d.draining && !d.inputEnded {
 		d.mirrors.MarkInputCutShort()
 	}
 	m := d.buildManifest(x, purpose)
@@ -199,7 +199,7 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, purpose c
 	}
 	m := &checkpoint.Manifest{
 		ID: x.ID, Created: d.Host.Now(), Cells: d.stateCellsOf(x), Transforms: d.restorePlan.TransformsWithTotals(totals), KeyGroups: backend.DefaultKeyGroups,
-		Savepoint: purpose.savepoint, Finished: purpose.final, Draining: d.draining && !purpose.final,
+		Savepoint: purpose.savepoint, Finished: purpose.final, Draining: d.draining && !purpose.final, InputEnded: d.inputEnded && !purpose.final,
 	}
 	for id, parts := range x.Stages {
 		head := d.Plan.Stages[id].Head

@@ -57,6 +57,7 @@ type directorySaver struct {
 	drainRequest    *controlRequest // the pending drain request, or nil
 	backlogReadDone <-chan struct{} // closed when the backlog is read; nil unless a drain is reading the backlog
 	draining        bool            // a drain is in progress
+	inputEnded      bool            // that drain follows the end of all sources; see endLoadWithInput
 
 	unacknowledged   []pendingAcknowledgement // oldest first
 	outage           sinkOutage

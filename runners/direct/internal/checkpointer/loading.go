@@ -165,6 +165,7 @@ func (d *directorySaver) endLoad(done <-chan struct{}) error {
 // as after an interrupted drain.
 func (d *directorySaver) endLoadWithInput() error {
 	d.draining = true
+	d.inputEnded = true
 	if err := d.persistAndCommit(d.pendingCheckpoint, checkpointPurpose{stop: true}); err != nil {
 		return err
 	}

@@ -405,11 +405,15 @@ func (d *directorySaver) drainBetweenTransactions(done <-chan struct{}) error {
 
 // resumeDrain continues a drain that was in progress at the restored checkpoint.
 func (d *directorySaver) resumeDrain() {
-	if from := d.restorePlan.From; from != nil && from.Draining {
-		d.Log.Info("resuming a drain that was in progress at the checkpoint; no more input is read",
-			"checkpoint", from.ID)
-		d.drain()
+	from := d.restorePlan.From
+	if from == nil || !from.Draining {
+		return
 	}
+	d.inputEnded = from.InputEnded
+	if !d.inputEnded {
+		d.Log.Info("resuming a drain that was in progress at the checkpoint; no more input is read", "checkpoint", from.ID)
+	}
+	d.drain()
 }
 
 // A simulatedSaver replaces runCheckpointLoop in a simulation.

@@ -34,12 +34,10 @@ func newFileWriter(to io.Writer, l *outputLayout, codec compress.Codec, groupByt
 	out := &switchableWriter{to}
 	// Version 1 pages are supported by every reader.
 	options := []parquet.WriterOption{l.schema, parquet.Compression(codec), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(maxDictionaryBytes)}
-	for i, path := range l.schema.Columns() {
-		// Unlike the footer, a page header cannot be corrected once a NaN appears.
-		if kind := l.leaves[i].kind; kind == parquet.Float || kind == parquet.Double {
-			options = append(options, parquet.SkipPageStatistics(path...))
-		}
-	}
+
+	// The column index has the bounds of pages. In a page header, they could not be corrected once a NaN appears, and a long
+	// text would exceed the header size that Arrow accepts.
+	options = append(options, parquet.DataPageStatistics(false))
 	w := parquet.NewGenericWriter[any](out, options...)
 	return &fileWriter{
 		parquetWriter: w, out: out, layout: l, leaves: l.leaves, maxRowGroupBytes: groupBytes,

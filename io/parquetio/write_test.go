@@ -65,6 +65,15 @@ func TestWriteReadRoundTrip(t *testing.T) {
 	}
 }
 
+// With the bounds of its page, a header would exceed the limits of this package and of Arrow.
+func TestALongTextIsReadBack(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "out")
+	want := allKinds()[:1]
+	want[0].Note = new(strings.Repeat("x", 5<<20))
+	write(t, parquetio.Sink[kinds](path, parquetio.WriteOptions{Shards: 1}), want)
+	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path+".parquet", parquetio.Options[kinds]{}), 1), want)
+}
+
 func TestRowsKeepTheirValuesWhileLaterPagesAreRead(t *testing.T) {
 	path, want := filepath.Join(t.TempDir(), "out"), manyKinds()
 	write(t, parquetio.Sink[kinds](path, parquetio.WriteOptions{Shards: 1}), want)

@@ -133,11 +133,14 @@ func newFileSet(s store, t *table.Table, spec iceberg.PartitionSpec, fields []ic
 	}
 	// Version 1 pages are supported by every reader.
 	f.options = []parquet.WriterOption{f.columns.schema, parquet.Compression(codecs[codec]), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(1 << 20)}
+
+	// The column index has the bounds of pages. In a page header, a long text would exceed the size that Arrow accepts.
+	f.options = append(f.options, parquet.DataPageStatistics(false))
 	for i, path := range f.columns.schema.Columns() {
 		// The Java library compares UUIDs as signed numbers, so correct bounds make it skip rows and delete files.
 		// Parquet's bounds exclude NaN, so readers skip the rows that have it.
 		if t := f.columns.leaves[i].Type; t.Equals(iceberg.UUIDType{}) || isFloat(t) {
-			f.options = append(f.options, parquet.SkipPageBounds(path...), parquet.SkipPageStatistics(path...))
+			f.options = append(f.options, parquet.SkipPageBounds(path...))
 		}
 	}
 	// Otherwise the first commit would fail, after its checkpoint.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/model"
 )
 
@@ -40,11 +41,12 @@ func keyRowOf[T any](t *testing.T, row T, key ...string) (keyRow T, isAbridged b
 	if err != nil {
 		t.Fatal(err)
 	}
-	keyRows := keyRowsOf(reflect.TypeFor[T](), keys)
-	if keyRows == nil {
+	var d mirror.Destination
+	d.SetFields(reflect.TypeFor[T](), mirroredFields(keys))
+	if d.KeyRows == nil {
 		return row, false
 	}
-	keyRows.Copy(&keyRow, &row)
+	d.KeyRows.Copy(&keyRow, &row)
 	return keyRow, true
 }
 

@@ -7,9 +7,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
-	"github.com/millrace/millrace/internal/util/lists"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
@@ -61,15 +60,14 @@ func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, tr
 		rows.Pipeline().Fail(model.UserSite(), "sqlio.Mirror", err)
 		return
 	}
-	d.isKVKey = isKV(reflect.TypeFor[T]()) && slices.Equal(keys.keyFieldIndexes, []int{0})
+	d.isKVKey = mirror.IsKV(reflect.TypeFor[T]()) && slices.Equal(keys.keyFieldIndexes, []int{0})
 
 	table := mirroredTable{
 		db: db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()},
 		tableRow: func(row any) any { return row }, sink: d,
 	}
 	d.destination = table.describe(reflect.TypeFor[T](), opts.Ownership)
-	d.destination.KeyRows = keyRowsOf(reflect.TypeFor[T](), keys)
-	d.destination.Columns = lists.Map(keys.fields, func(f field) string { return f.column })
+	d.destination.SetFields(reflect.TypeFor[T](), mirroredFields(keys))
 	d.destination.DeclareExclusive = "MirrorOptions.Ownership to sqlio.Exclusive"
 	d.destination.DeclareShared = "MirrorOptions.Ownership to sqlio.Shared"
 	transforms.Write(transforms.Changes(rows), s, transformOpts...)
@@ -87,8 +85,4 @@ func (o MirrorOptions) keyReader(u *upserter) (*upsertPlan, error) {
 		return nil, err
 	}
 	return u.keyReader()
-}
-
-func isKV(row reflect.Type) bool {
-	return row.PkgPath() == reflect.TypeFor[model.KV[int, int]]().PkgPath() && strings.HasPrefix(row.Name(), "KV[")
 }

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -108,6 +109,7 @@ const maxRowsPerBlock = 1_000_000
 func Sink[T any](o Options) sink.Sink[T] {
 	s := new(tableSink[T])
 	s.configure(o)
+	s.fieldNames = fieldNamesOf(reflect.TypeFor[T](), nil)
 	return s
 }
 
@@ -143,6 +145,8 @@ type tableWriter struct {
 	// Sink is the outbox, which provides Commit and Abort.
 	sink.Sink[record]
 
+	// fieldNames has the JSON names of the fields of a struct row.
+	fieldNames []string
 	// documents is set by SetJSONPaths.
 	documents [][]string
 	// hasSQLNulls is set if null differs from an empty value. A nil slice or map of Go does not.
@@ -200,12 +204,13 @@ func (w *tableWriter) Describe() string {
 	return "clickhouse: " + w.Table
 }
 
-// MirrorDestination implements [mirror.Sink].
+// MirrorDestination implements [mirror.Sink]. It has no key rows, because a deletion is a row of the table. Without its other
+// values, it could violate a constraint, or expire by a TTL before the row that it deletes, which would then reappear.
 func (w *tableWriter) MirrorDestination() *mirror.Destination {
 	if len(w.Key) == 0 {
 		return nil
 	}
-	return &mirror.Destination{Location: "ClickHouse table " + w.Table, Key: w.Key, IsEmpty: w.isEmpty}
+	return &mirror.Destination{Location: "ClickHouse table " + w.Table, Key: w.Key, Columns: w.fieldNames, IsEmpty: w.isEmpty}
 }
 
 // isEmpty reports whether the table has no rows, including deleted ones.

@@ -49,6 +49,25 @@ func goTypeOf(t reflect.Type) *goType {
 	return info
 }
 
+// fieldNamesOf returns the JSON names of the fields of the structs in a type, with a dot after the name of an enclosing field.
+func fieldNamesOf(t reflect.Type, enclosing []reflect.Type) (names []string) {
+	info := goTypeOf(t)
+	if isScalar(t) || t.Kind() == reflect.Interface || info.pointerIsMarshaler || slices.Contains(enclosing, t) {
+		return nil
+	}
+	enclosing = append(enclosing, t)
+	if t.Kind() != reflect.Struct {
+		return fieldNamesOf(t.Elem(), enclosing)
+	}
+	for _, f := range info.fields {
+		names = append(names, f.name)
+		for _, nested := range fieldNamesOf(f.typ, enclosing) {
+			names = append(names, f.name+"."+nested)
+		}
+	}
+	return names
+}
+
 func isMarshaler(t reflect.Type) bool {
 	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }

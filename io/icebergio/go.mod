@@ -5,7 +5,7 @@ go 1.27.0
 require (
 	github.com/apache/arrow-go/v18 v18.9.0
 	github.com/apache/iceberg-go v0.7.0
-	github.com/millrace/millrace v0.0.0-20270103143306-4892778ec6cc
+	github.com/millrace/millrace v0.0.0-20270110061452-f6a8a9401af0
 	github.com/parquet-go/parquet-go v0.34.3
 	modernc.org/sqlite v1.64.0
 )

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/millrace/millrace/io/icebergio/internal/tablesink"
+	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/model"
 )
 
@@ -25,6 +26,7 @@ type encoder func(dst []byte, p unsafe.Pointer) ([]byte, error)
 type rowType struct {
 	schema            *iceberg.StructType
 	encode, encodeKey encoder
+	fields            []mirrorsink.Field
 }
 
 type fieldTag struct {
@@ -39,14 +41,35 @@ func rowTypeOf(t reflect.Type, key []string) (rowType, error) {
 	if t.Kind() != reflect.Struct || t == timeType {
 		return rowType{}, fmt.Errorf("row type %v is not a struct; use a struct with a field for each column", t)
 	}
-	fields, encoders, err := structFields(t, cmp.Or(t.Name(), "row"), nil)
+	all, err := structFields(t, cmp.Or(t.Name(), "row"), nil)
+	row := rowType{schema: &iceberg.StructType{FieldList: all.columns}, encode: sequence(all.encoders)}
+	for i, column := range all.columns {
+		row.fields = append(row.fields, mirrorsink.Field{Column: identify(column), Index: all.indexes[i]})
+	}
+
 	var keyEncoders []encoder
 	for _, name := range key {
-		if i := tablesink.IndexOfField(fields, name); i >= 0 { // tablesink reports unknown columns
-			keyEncoders = append(keyEncoders, encoders[i])
+		if i := tablesink.IndexOfField(all.columns, name); i >= 0 { // tablesink reports unknown columns
+			keyEncoders = append(keyEncoders, all.encoders[i])
+			row.fields[i].IsKey = true
 		}
 	}
-	return rowType{&iceberg.StructType{FieldList: fields}, sequence(encoders), sequence(keyEncoders)}, err
+	row.encodeKey = sequence(keyEncoders)
+	return row, err
+}
+
+// identify returns the names and IDs by which a column and its nested fields are matched. Checkpoints store the result.
+func identify(column iceberg.NestedField) string {
+	text := column.Name
+	if column.ID != 0 {
+		text = "id=" + strconv.Itoa(column.ID)
+	}
+	if nested, ok := column.Type.(iceberg.NestedType); ok {
+		for _, f := range nested.Fields() {
+			text += "(" + identify(f) + ")"
+		}
+	}
+	return text
 }
 
 func sequence(encoders []encoder) encoder {
@@ -58,39 +81,51 @@ func sequence(encoders []encoder) encoder {
 	}
 }
 
-// structFields returns the columns of a struct, and their encoders, which take a pointer to the struct.
-func structFields(t reflect.Type, path string, enclosing []reflect.Type) (fields []iceberg.NestedField, encoders []encoder, err error) {
+// structColumns has an element in each slice for each column of a struct.
+type structColumns struct {
+	columns []iceberg.NestedField
+	// encoders take a pointer to the struct.
+	encoders []encoder
+	// indexes are the arguments of [reflect.Value.FieldByIndex].
+	indexes [][]int
+}
+
+// structFields returns the columns of a struct, including those of its embedded structs.
+func structFields(t reflect.Type, path string, enclosing []reflect.Type) (all structColumns, err error) {
 	for f := range t.Fields() {
 		text, path, offset := f.Tag.Get("iceberg"), path+"."+f.Name, f.Offset
 		tag, err := parseTag(text, path)
-		inner, innerEncoders := make([]iceberg.NestedField, 1), make([]encoder, 1)
+		inner := structColumns{make([]iceberg.NestedField, 1), make([]encoder, 1), make([][]int, 1)}
 		switch {
 		case err != nil:
 		case text == "-":
 			continue
 		case f.Anonymous && tag.name == "" && f.Type.Kind() == reflect.Struct && f.Type != timeType:
-			inner, innerEncoders, err = structFields(f.Type, path, enclosing)
+			inner, err = structFields(f.Type, path, enclosing)
 		case !f.IsExported():
 			continue
 		default:
-			inner[0], innerEncoders[0], err = columnOf(f.Type, path, tag, enclosing)
-			inner[0].ID, inner[0].Name = tag.id, cmp.Or(tag.name, f.Name)
+			inner.columns[0], inner.encoders[0], err = columnOf(f.Type, path, tag, enclosing)
+			inner.columns[0].ID = tag.id
+			inner.columns[0].Name = cmp.Or(tag.name, f.Name)
 		}
 		if err != nil {
-			return nil, nil, err
+			return structColumns{}, err
 		}
-		for i, encode := range innerEncoders {
-			if tablesink.IndexOfField(fields, inner[i].Name) >= 0 {
-				return nil, nil, fmt.Errorf("%s maps to the column %q, as does an earlier field; change one field's tag", path, inner[i].Name)
+		for i, encode := range inner.encoders {
+			column := inner.columns[i]
+			if tablesink.IndexOfField(all.columns, column.Name) >= 0 {
+				return structColumns{}, fmt.Errorf("%s maps to the column %q, as does an earlier field; change one field's tag", path, column.Name)
 			}
-			fields = append(fields, inner[i])
-			encoders = append(encoders, func(dst []byte, p unsafe.Pointer) ([]byte, error) { return encode(dst, unsafe.Add(p, offset)) })
+			all.columns = append(all.columns, column)
+			all.encoders = append(all.encoders, func(dst []byte, p unsafe.Pointer) ([]byte, error) { return encode(dst, unsafe.Add(p, offset)) })
+			all.indexes = append(all.indexes, slices.Concat(f.Index, inner.indexes[i]))
 		}
 	}
-	if len(fields) == 0 {
+	if len(all.columns) == 0 {
 		err = fmt.Errorf("%s is a %v, which has no exported field to store; use a type with exported fields, or a string", path, t)
 	}
-	return fields, encoders, err
+	return all, err
 }
 
 func parseTag(text, path string) (tag fieldTag, err error) {
@@ -165,9 +200,9 @@ func columnOf(t reflect.Type, path string, tag fieldTag, enclosing []reflect.Typ
 			return dst, err
 		}
 	case k == reflect.Struct && t != timeType:
-		fields, encoders, err := structFields(t, path, enclosing)
-		all := sequence(encoders)
-		f.Type, f.Required = &iceberg.StructType{FieldList: fields}, true
+		fields, err := structFields(t, path, enclosing)
+		all := sequence(fields.encoders)
+		f.Type, f.Required = &iceberg.StructType{FieldList: fields.columns}, true
 		return f, func(dst []byte, p unsafe.Pointer) ([]byte, error) { return all(append(dst, tablesink.Present), p) }, err
 	default:
 		f.Type, encode, err = primitiveOf(t, path, tag)

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/iceberg-go/catalog"
 
 	"github.com/millrace/millrace/io/icebergio/internal/tablesink"
+	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
@@ -91,7 +92,8 @@ func Sink[T any](opts WriteOptions) sink.Sink[T] {
 	row, err := rowTypeOf(reflect.TypeFor[T](), opts.Key)
 	return tablesink.New(tablesink.Options(opts), tablesink.Format[T]{
 		Columns: row.schema, Err: err,
-		AppendRow: func(dst []byte, v *T) ([]byte, error) { return row.encode(dst, unsafe.Pointer(v)) },
-		AppendKey: func(dst []byte, v *T) ([]byte, error) { return row.encodeKey(dst, unsafe.Pointer(v)) },
+		AppendRow:    func(dst []byte, v *T) ([]byte, error) { return row.encode(dst, unsafe.Pointer(v)) },
+		AppendKey:    func(dst []byte, v *T) ([]byte, error) { return row.encodeKey(dst, unsafe.Pointer(v)) },
+		DescribeRows: func(d mirrorsink.Declaration) mirrorsink.Declaration { return mirrorsink.WithFields[T](d, row.fields) },
 	})
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/apache/iceberg-go/catalog"
 
 	"github.com/millrace/millrace/io/icebergio/internal/tablesink"
+	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/io/tables/sinktable"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/streamsql"
 	"github.com/millrace/millrace/transforms"
 )
@@ -40,8 +40,8 @@ func write(cat catalog.Catalog, t *sinktable.Table, out sinktable.Output) error 
 	}
 	opts := optionsOf(cat, t)
 	if t.Key == nil {
-		s := sinkOf(t, opts, func(row *sinktable.Row, i int) (sinktable.Value, error) { return t.Get(row, i), nil })
-		transforms.Write(out.Rows, s, model.Name(out.Name))
+		format := formatOf(t, func(row *sinktable.Row, i int) (sinktable.Value, error) { return t.Get(row, i), nil })
+		transforms.Write(out.Rows, tablesink.New(opts, format), model.Name(out.Name))
 		return nil
 	}
 	rows := transforms.Map(out.Rows, func(kv sinktable.Row) keyedRow {
@@ -53,14 +53,29 @@ func write(cat catalog.Catalog, t *sinktable.Table, out sinktable.Output) error 
 		}
 		return model.KVOf(kv.Key, cells)
 	}, model.Name(out.Name+"/records"))
-	transforms.Write(rows, sinkOf(t, opts, func(row *keyedRow, i int) (sinktable.Value, error) {
+	format := formatOf(t, func(row *keyedRow, i int) (sinktable.Value, error) {
 		c := &t.Columns[i]
 		if j := slices.IndexFunc(row.Value, func(stored cell) bool { return stored.Column == c.Name }); j >= 0 {
 			return c.Type.Parse(row.Value[j].Text)
 		}
 		return sinktable.Value{}, nil
-	}), model.Name(out.Name))
+	})
+	format.DescribeRows = func(d mirrorsink.Declaration) mirrorsink.Declaration {
+		return mirrorsink.WithKeyRows(d, func(to, row *keyedRow) { copyKeyRow(to, row, opts.Key) })
+	}
+	transforms.Write(rows, tablesink.New(opts, format), model.Name(out.Name))
 	return nil
+}
+
+// copyKeyRow copies a row without the cells outside the given key columns.
+func copyKeyRow(to, row *keyedRow, key []string) {
+	to.Key = row.Key
+	to.Value = to.Value[:0]
+	for _, c := range row.Value {
+		if slices.Contains(key, c.Column) {
+			to.Value = append(to.Value, c)
+		}
+	}
 }
 
 // listItem matches an item of a comma-separated list. The item may have commas in parentheses.
@@ -87,8 +102,8 @@ func optionsOf(cat catalog.Catalog, t *sinktable.Table) tablesink.Options {
 	return opts
 }
 
-// sinkOf returns the sink for elements whose columns are returned by get.
-func sinkOf[T any](t *sinktable.Table, opts tablesink.Options, get func(row *T, column int) (sinktable.Value, error)) sink.Sink[T] {
+// formatOf returns the format of elements whose columns are returned by get.
+func formatOf[T any](t *sinktable.Table, get func(row *T, column int) (sinktable.Value, error)) tablesink.Format[T] {
 	columns, all := &iceberg.StructType{}, make([]int, len(t.Columns))
 	for i, c := range t.Columns {
 		all[i] = i
@@ -109,7 +124,7 @@ func sinkOf[T any](t *sinktable.Table, opts tablesink.Options, get func(row *T, 
 			return dst, nil
 		}
 	}
-	return tablesink.New(opts, tablesink.Format[T]{Columns: columns, AppendRow: encoder(all), AppendKey: encoder(t.Key)})
+	return tablesink.Format[T]{Columns: columns, AppendRow: encoder(all), AppendKey: encoder(t.Key)}
 }
 
 var primitives = map[sinktable.Kind]iceberg.Type{

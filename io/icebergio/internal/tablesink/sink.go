@@ -11,6 +11,7 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/catalog"
 
+	"github.com/millrace/millrace/io/mirrorsink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -32,13 +33,19 @@ type Format[T any] struct {
 	Columns *iceberg.StructType
 	// AppendRow encodes all columns, and AppendKey those of Options.Key in that order.
 	AppendRow, AppendKey func(dst []byte, v *T) ([]byte, error)
+	// DescribeRows adds the key rows to the declaration of a mirror. It is not called without a key.
+	DescribeRows func(mirrorsink.Declaration) mirrorsink.Declaration
 	// Err is a construction error that the sink reports. If it is set, the other fields are unused.
 	Err error
 }
 
 // New returns a sink.
 func New[T any](opts Options, f Format[T]) sink.Sink[T] {
-	return &typedSink[T]{newDestination(opts, f.Columns, f.Err), f}
+	d := newDestination(opts, f.Columns, f.Err)
+	if len(opts.Key) > 0 && f.Err == nil {
+		d.Declaration = f.DescribeRows(d.Declaration)
+	}
+	return &typedSink[T]{d, f}
 }
 
 type typedSink[T any] struct {

@@ -25,7 +25,7 @@ type fileWriter struct {
 	// after that column.
 	partitionColumns []*partitionColumn
 	values           [][]parquet.Value // per-column buffers, used during a Write
-	hasNaN           []bool            // by leaf column
+	lacksBounds      []bool            // by leaf column
 	// rowGroupStartOffset is the file size at the start of the current row group, and maxRowGroupBytes is its size limit.
 	rowGroupStartOffset, maxRowGroupBytes int64
 }
@@ -42,7 +42,7 @@ func newFileWriter(to io.Writer, l *outputLayout, codec compress.Codec, groupByt
 	return &fileWriter{
 		parquetWriter: w, out: out, layout: l, leaves: l.leaves, maxRowGroupBytes: groupBytes,
 		partitionColumns: make([]*partitionColumn, len(l.leaves)), values: make([][]parquet.Value, len(l.leaves)),
-		hasNaN: make([]bool, len(l.leaves)),
+		lacksBounds: make([]bool, len(l.leaves)),
 	}
 }
 
@@ -56,8 +56,8 @@ func (b *fileWriter) Write(cells []byte) (int, error) {
 		var v parquet.Value
 		if rest = rest[n+2:]; def == b.leaves[column].definitionLevel {
 			v, rest = decodeColumnValue(b.leaves[column].kind, rest)
-			if isNaN(v) {
-				b.hasNaN[column] = true
+			if preventsBounds(v) {
+				b.lacksBounds[column] = true
 			}
 		}
 		b.values[column] = append(b.values[column], v.Level(int(rep), int(def), int(column)))
@@ -101,8 +101,15 @@ func decodeColumnValue(kind parquet.Kind, b []byte) (v parquet.Value, rest []byt
 	return v, b[8:]
 }
 
-func isNaN(v parquet.Value) bool {
+// maxBoundBytes is the length of the longest value that the footer may have as a bound, as in the Java library.
+const maxBoundBytes = 4096
+
+// preventsBounds reports whether the column of a value must not have a minimum and a maximum. They would exclude NaN, so readers
+// would skip the rows that have it. Long ones could make the footer too large to read.
+func preventsBounds(v parquet.Value) bool {
 	switch v.Kind() {
+	case parquet.ByteArray:
+		return len(v.ByteArray()) > maxBoundBytes
 	case parquet.Float:
 		return math.IsNaN(float64(v.Float()))
 	case parquet.Double:
@@ -118,12 +125,12 @@ func (b *fileWriter) End() error {
 	if err != nil {
 		return err
 	}
-	if len(redundant) == 0 && !slices.Contains(b.hasNaN, true) {
+	if len(redundant) == 0 && !slices.Contains(b.lacksBounds, true) {
 		return b.parquetWriter.Close()
 	}
 	return b.closeWithFooter(func(m *format.FileMetaData) {
-		for leaf, hasNaN := range b.hasNaN {
-			if hasNaN {
+		for leaf, lacksBounds := range b.lacksBounds {
+			if lacksBounds {
 				removeBounds(m, leaf)
 			}
 		}
@@ -133,7 +140,7 @@ func (b *fileWriter) End() error {
 	})
 }
 
-// removeBounds removes the minimums and maximums of a column. They exclude NaN, so readers would skip rows that have it.
+// removeBounds removes the minimums and maximums of a column.
 func removeBounds(m *format.FileMetaData, leaf int) {
 	for i := range m.RowGroups {
 		chunk := &m.RowGroups[i].Columns[leaf]

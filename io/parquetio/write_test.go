@@ -65,13 +65,16 @@ func TestWriteReadRoundTrip(t *testing.T) {
 	}
 }
 
-// With the bounds of its page, a header would exceed the limits of this package and of Arrow.
+// As a bound, such a text would make a page header exceed the limits of this package and of Arrow, and enlarge the footer.
 func TestALongTextIsReadBack(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "out")
 	want := allKinds()[:1]
 	want[0].Note = new(strings.Repeat("x", 5<<20))
 	write(t, parquetio.Sink[kinds](path, parquetio.WriteOptions{Shards: 1}), want)
 	wantEqual(t, readtest.ReadAll(t, parquetio.Source(path+".parquet", parquetio.Options[kinds]{}), 1), want)
+	if size := len(content(t, path+".parquet")); size > 1<<20 {
+		t.Errorf("the file has %d bytes, although its text is compressible", size)
+	}
 }
 
 func TestRowsKeepTheirValuesWhileLaterPagesAreRead(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/sinkwriter"
+	"github.com/millrace/millrace/internal/sinkcontract/mirror"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -120,6 +121,9 @@ func checkSink(s any, keyed bool) error {
 	err := checkUpsertSink(s, keyed)
 	if v, ok := s.(sink.Validator); ok {
 		err = errors.Join(v.Validate(), err)
+	}
+	if d := mirror.OfSink(s); err == nil && d != nil && d.Validate != nil {
+		return d.Validate(s)
 	}
 	return err
 }

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"reflect"
 )
 
@@ -31,7 +33,14 @@ type Abridger struct {
 	tap      *Tap
 	keyRow   any
 	abridged []byte
+	checked  int // the number of key rows whose keys have been checked
 }
+
+// checkedKeyRows is the number of key rows whose keys an Abridger checks. A mistake in a sink affects nearly every row.
+const checkedKeyRows = 64
+
+var errOtherKey = errors.New("a key row of the sink has another key than its row, so an upgrade would delete the wrong rows; " +
+	"copy the key from the second argument to the first in mirrorsink.WithKeyRows, or set IsKey for its fields in mirrorsink.WithFields")
 
 // NewAbridger returns nil unless the tap keeps abridged records.
 func (t *Tap) NewAbridger() *Abridger {
@@ -42,24 +51,34 @@ func (t *Tap) NewAbridger() *Abridger {
 }
 
 // Abridge takes the record of *row and its hash. The result is valid until the next call.
-func (a *Abridger) Abridge(record []byte, row any, hash uint64) []byte {
-	_, encoded := SplitRecord(record)
+func (a *Abridger) Abridge(record []byte, row any, hash uint64) ([]byte, error) {
+	key, encoded := SplitRecord(record)
+	a.tap.copyKeyRow(a.keyRow, row)
+	if a.checked < checkedKeyRows && a.tap.HasKey() {
+		a.checked++
+		if !bytes.Equal(a.tap.appendKey(nil, a.keyRow), key) {
+			return nil, errOtherKey
+		}
+	}
 	a.abridged = append(a.abridged[:0], record[:len(record)-len(encoded)]...)
 
 	// This cannot fail, because the whole row has been encoded.
-	a.tap.copyKeyRow(a.keyRow, row)
 	a.abridged, _ = a.tap.Coder.Append(a.abridged, a.keyRow)
 
 	a.abridged = binary.BigEndian.AppendUint64(a.abridged, hash)
-	return a.abridged
+	return a.abridged, nil
 }
 
 // wanted is like Abridge, and returns a wanted record.
-func (a *Abridger) wanted(record []byte, row any, hash uint64) []byte {
+func (a *Abridger) wanted(record []byte, row any, hash uint64) ([]byte, error) {
+	abridged, err := a.Abridge(record, row, hash)
+	if err != nil {
+		return nil, err
+	}
 	_, encoded := SplitRecord(record)
-	a.abridged = append(a.Abridge(record, row, hash), encoded...)
+	a.abridged = append(abridged, encoded...)
 	a.abridged = binary.BigEndian.AppendUint32(a.abridged, uint32(len(encoded)))
-	return a.abridged
+	return a.abridged, nil
 }
 
 // HashOfAbridged returns the hash of the record from which an abridged one was made.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"encoding/binary"
+	"fmt"
 	"reflect"
 
 	"github.com/millrace/millrace/internal/plan"
@@ -265,12 +266,18 @@ func (p *tapProbe) observe(m *model.Meta, row any) {
 // keepRow keeps the record of *row, which is in p.scratch and has the given hash.
 func (p *tapProbe) keepRow(row any, hash uint64, count RowCount) {
 	record := p.scratch
+	var err error
 	switch {
 	case p.abridger == nil:
 	case p.isWanted:
-		record = p.abridger.wanted(record, row, hash)
+		record, err = p.abridger.wanted(record, row, hash)
 	default:
-		record = p.abridger.Abridge(record, row, hash)
+		record, err = p.abridger.Abridge(record, row, hash)
+	}
+	if err != nil { // not a failure of the row, so it must not be quarantined
+		sink := p.Tap.Edge.Node
+		p.task.err = fmt.Errorf("%v: %s: %w", sink.Site, sink.Name, err)
+		return
 	}
 
 	switch {

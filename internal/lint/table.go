@@ -148,7 +148,7 @@ var Table = []Layer{
 	{Packages: []string{"io/message"}, Only: []string{"model", "model/source", "model/sink", "transforms", "io/internal/..."}},
 	{Packages: []string{"io/message/avrocodec", "io/message/protocodec"}, Only: []string{"io/message"}},
 	{Packages: []string{"io/inbox", "io/outbox"}, Except: []string{"runners/direct"}},
-	{Packages: []string{"io/mirrorsink"}, Only: []string{"internal/sinkcontract/mirror"}},
+	{Packages: []string{"io/mirrorsink"}, Only: []string{"internal/sinkcontract/mirror", "model/sink"}},
 	{Packages: []string{"io/icebergio/internal/tablesink"}, Only: []string{"model/warning", "internal/scripted", "internal/util/tempfile", "model", "io/mirrorsink", "model/sink"}},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"internal/util/datawarning", "internal/warncode", "model", "transforms", "io/kafkaio", "io/internal/jsondecode", "io/internal/schemaregistry", "io/message", "io/message/avrocodec", "internal/sourcecontract/rowcheck", "internal/util/ctxlog"}}, // a separate package, because most programs need none of its formats

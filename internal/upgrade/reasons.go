@@ -90,7 +90,7 @@ var (
 	OriginStoresNoRows    = newReason("%s does not store the rows that it has emitted")
 	NoRecordOfElements    = newReason("there is no record of the elements that it has received")
 	AbridgedLedger        = newReason("the checkpoint has only the keys of the rows that it has received, and it now needs whole rows to delete them; " +
-		"first start a version that changes only the sink, and stop it")
+		"if it writes to another destination, give it another name; otherwise first start a version in which it receives the same rows, and stop it")
 	NoLedger = newReason("the checkpoint has no record of the rows that it has received; " +
 		"to create one, first start the previous pipeline on the direct runner of this Millrace release, and stop it")
 	LostTable         = newReason("it no longer reads all the tables whose rows it has received")

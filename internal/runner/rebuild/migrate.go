@@ -80,7 +80,10 @@ func (r *Records) convertRows(tap *engine.Tap, from *record, decode func(src []b
 
 		converted := buffer
 		if abridger != nil && !from.saved.IsAbridged {
-			converted = abridger.Abridge(buffer, row, hasher.Hash(buffer, tap.UnhashedKeys))
+			converted, err = abridger.Abridge(buffer, row, hasher.Hash(buffer, tap.UnhashedKeys))
+		}
+		if err != nil {
+			return err
 		}
 		rec.rows.Add(converted, engine.RowCount{N: stored.Copies, At: stored.At})
 		if rec.rows.Bytes() <= r.maxBytes {

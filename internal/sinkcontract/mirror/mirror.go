@@ -53,6 +53,8 @@ type Destination struct {
 	FormatKey func(row any) string
 	// KeyRows is nil if a deletion needs the whole row.
 	KeyRows *KeyRows
+	// Validate, if set, returns an error if the description does not fit its sink.
+	Validate func(sink any) error
 	// TakeDoubt, if set, reports whether a commit since its last call may have overwritten the row of another key.
 	TakeDoubt func() bool
 }

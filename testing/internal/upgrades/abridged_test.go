@@ -102,7 +102,7 @@ func TestASinkThatNowNeedsWholeRowsGetsThemFromItsTables(t *testing.T) {
 	w.mustRun(capped(w, 1, 100))
 
 	w.deletesByKey = false
-	w.wantRefused(capped(w, 2, 100), "has only the keys of the rows", "a version that changes only the sink")
+	w.wantRefused(capped(w, 2, 100), "has only the keys of the rows", "a version in which it receives the same rows")
 	w.wantUnchanged(capped(w, 1, 100))
 	w.mustRun(capped(w, 2, 100))
 	w.wantWrittenToAll(write{row{Key: 1, Value: 10}, true})

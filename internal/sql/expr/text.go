@@ -4,7 +4,6 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -133,40 +132,6 @@ func textArray(parts []string) value.Value {
 		elements[i].S = s
 	}
 	return value.OfArray(value.Text.Type(), elements)
-}
-
-// compileLike returns the function that matches a pattern of LIKE.
-func compileLike(pattern, escape value.Value) func(string) bool {
-	if escape.Null {
-		escape.S = `\`
-	} else if runes(escape.S) > 1 {
-		value.Fail("ESCAPE needs one character, not %q", escape.S)
-	}
-	source, literal, escaped := "", "", false
-	for _, r := range pattern.S {
-		switch c := string(r); {
-		case !escaped && c == escape.S:
-			escaped = true
-		case !escaped && r == '%':
-			source += ".*"
-		case !escaped && r == '_':
-			source += "."
-		default:
-			source, literal, escaped = source+regexp.QuoteMeta(c), literal+c, false
-		}
-	}
-	if escaped {
-		value.Fail("the pattern %q ends with the escape character; write that character twice", pattern.S)
-	}
-	switch quoted := regexp.QuoteMeta(literal); source {
-	case quoted + ".*":
-		return func(s string) bool { return strings.HasPrefix(s, literal) }
-	case ".*" + quoted:
-		return func(s string) bool { return strings.HasSuffix(s, literal) }
-	case ".*" + quoted + ".*":
-		return func(s string) bool { return strings.Contains(s, literal) }
-	}
-	return compileRegexp(text("^"+source+"$"), value.Null).first.MatchString
 }
 
 func (l library) addPatterns() {

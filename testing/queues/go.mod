@@ -5,7 +5,7 @@ go 1.27.0
 require (
 	cloud.google.com/go/pubsub/v2 v2.10.0
 	github.com/aws/aws-sdk-go-v2 v1.52.2
-	github.com/aws/aws-sdk-go-v2/service/sqs v1.55.6
+	github.com/aws/aws-sdk-go-v2/service/sqs v1.55.10
 	github.com/eclipse/paho.mqtt.golang v1.5.2
 	github.com/millrace/millrace v0.0.0
 	github.com/nats-io/nats-server/v2 v2.15.4
@@ -13,7 +13,7 @@ require (
 	github.com/rabbitmq/amqp091-go v1.17.0
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	gocloud.dev v0.51.0
-	gocloud.dev/pubsub/rabbitpubsub v0.49.0
+	gocloud.dev/pubsub/rabbitpubsub v0.51.0
 	google.golang.org/protobuf v1.36.12
 )
 
@@ -33,8 +33,8 @@ require (
 	github.com/aws/aws-sdk-go-v2/config v1.34.9 // indirect
 	github.com/aws/aws-sdk-go-v2/credentials v1.22.9 // indirect
 	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.23 // indirect
-	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.26 // indirect
-	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.26 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.27 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.27 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/v4a v1.5.26 // indirect
 	github.com/aws/aws-sdk-go-v2/service/internal/accept-encoding v1.13.36 // indirect
 	github.com/aws/aws-sdk-go-v2/service/internal/presigned-url v1.14.26 // indirect

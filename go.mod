@@ -2,9 +2,9 @@ module github.com/millrace/millrace
 
 go 1.27.0
 
-// These directories import cloud SDKs or a server, or have large suites for features that smaller tests also cover. They are
-// slow to compile or run, so they are excluded from ./..., and .ci/run tests them. go run, go install and go test work on
-// each package as usual.
+// These directories are slow to compile or run: the commands and examples import cloud SDKs or a server, and the suites test
+// whole programs. They are excluded from ./..., and .ci/run tests them. go run, go install and go test work on each package
+// as usual.
 ignore (
 	./cmd/millrace
 	./cmd/nexmark
@@ -12,22 +12,8 @@ ignore (
 	./examples/metering
 	./examples/sensors
 	./examples/shop
-	./internal/testutil/archivejob
 	./testing/benchmarks
-	./testing/internal/kafkacluster
-	./testing/internal/kafkaproxy
-	./testing/internal/kafkasecurity
-	./testing/internal/lifecycle
-	./testing/internal/mistakes
-	./testing/internal/outages
-	./testing/internal/pace
-	./testing/internal/previous
-	./testing/internal/runnerpages
-	./testing/internal/s3
-	./testing/internal/sqlanswers
-	./testing/internal/tables
-	./testing/internal/upgrades
-	./testing/internal/wholejobs
+	./testing/suites
 )
 
 // Without this, go mod tidy would drop what the ignored packages need.

@@ -181,17 +181,17 @@ var Table = []Layer{
 	{Packages: []string{"examples/auctions"}, Except: []string{"internal/nexmark/oracle"}}, // the benchmark runs these pipelines
 	{Packages: []string{"examples/recipes"}},                                               // testing/runnertest runs these pipelines
 	{Packages: []string{"internal/testutil/fnengine"}, Only: []string{}},
-	{Packages: []string{"testing/internal/reference"}, Only: []string{"model", "windowing"}},
-	{Packages: []string{"testing/...", "internal/nexmark/...", "internal/testutil/blockengine", "internal/testutil/runby", "internal/testutil/flink", "internal/testutil/jvm"}, Together: true},
+	{Packages: []string{"testing/suites/internal/reference"}, Only: []string{"model", "windowing"}},
+	{Packages: []string{"testing/...", "internal/nexmark/...", "internal/testutil/blockengine", "internal/testutil/runby", "internal/testutil/flink", "internal/testutil/jvm", "internal/testutil/crosscheck", "internal/testutil/mutant", "internal/testutil/onkafka", "internal/testutil/otherengine", "internal/testutil/spark"}, Together: true},
 	{Packages: []string{"internal/rehearsal"}, Only: []string{"internal/sinkcontract/mirror", "internal/util/canonical", "internal/sourcecontract/untyped", "model", "model/source", "internal/engine", "internal/state/msglog", "runners/direct", "internal/rehearsal/protocol"}},
 	{Packages: []string{"internal/cli"}, Only: []string{"internal/util/heapgoal", "internal/state/checkpoint", "internal/resolved", "internal/state/locate", "model", "internal/rehearsal", "internal/rehearsal/protocol", "internal/runner/program", "internal/util/httplimit", "runners", "runners/direct", "runners/metrics", "runners/restart", "runners/status"}},
 	{Packages: []string{"internal/cli/drivers"}, Only: []string{"internal/resolved", "model", "internal/cli", "internal/kafkautil", "runners", "runners/needs", "runners/restart", "runners/direct", "runners/kafka"}},
 	{Packages: []string{"local"}, Only: []string{"model", "internal/cli", "runners", "runners/direct", "runners/restart", "runners/status"}},
 	{Packages: []string{"."}, Except: []string{"streamsql", "internal/sql/value", "internal/sql/vector", "internal/sql/spill", "internal/sql/partition", "internal/sql/columnar", "internal/sql/expr", "internal/sql/aggregate", "internal/sql/logical", "internal/sql/rewrite", "internal/sql/physical", "internal/sql/naming", "internal/sql/bind", "internal/sql/plan", "internal/sql/script", "io/tables/..."}}, // package millrace, which links no SQL
-	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}},                                                                                                                                                                                                                                                                                                           // links only the direct runner
+	{Packages: []string{"internal/sql/command"}, Except: []string{".", "runners/kafka", "io/tables/..."}}, // links only the direct runner
 	{Packages: []string{"streamsql/sqlcommand"}},
 	{Packages: []string{"testing/benchmarks/internal/usage"}, Only: []string{}},
-	{Packages: []string{"testing/internal/sqlanswers", "testing/internal/pace", "testing/internal/wholejobs", "testing/internal/sqltables", "testing/queues/sqltables", "testing/internal/lifecycle", "testing/internal/upgrades", "testing/internal/previous/...", "testing/internal/tables", "testing/internal/kafkacluster", "testing/internal/outages", "testing/internal/s3", "testing/internal/kafkaproxy", "testing/internal/kafkasecurity", "testing/endtoend", "testing/benchmarks/..."}}, // these packages run programs the way a user would
+	{Packages: []string{"testing/suites/...", "testing/queues/sqltables", "testing/endtoend", "testing/benchmarks/..."}}, // these packages run programs the way a user would
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/testutil/browser"}, Only: []string{}}, // for web page tests
 	{Packages: []string{"internal/lint"}, Only: []string{}},

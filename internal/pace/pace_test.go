@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Package testing/internal/pace checks the rules against the transforms themselves.
+// Package testing/suites/pace checks the rules against the transforms themselves.
 func TestTheManualListsTheRules(t *testing.T) {
 	page, err := os.ReadFile("../../docs/concepts/pace.md")
 	if err != nil {

@@ -42,7 +42,7 @@ type causeRule struct {
 }
 
 // causeRules lists the rules for all runners, in the order of their priority. The first rule that applies decides. The doc of each
-// function has an example, and testing/internal/upgrades/rules_test.go has scenarios.
+// function has an example, and testing/suites/upgrades/rules_test.go has scenarios.
 var causeRules = []causeRule{
 	{nil, subject.hasNoTable, always(ignored)},
 	{note(MovedDestination), subject.hasMovedDestination, always(required)},

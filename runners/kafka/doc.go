@@ -13,7 +13,7 @@
 // for other key groups, changelog records, and sink records for topics in the same cluster.
 //
 // Invariant: only the owner of a key group can commit that key group's writes. The following rules ensure that. Each has a test
-// in rules_test.go, and package testing/internal/kafkacluster checks that breaking the rule fails that test:
+// in rules_test.go, and package testing/suites/kafkacluster checks that breaking the rule fails that test:
 //
 //  1. A watermark is written after all blocks that it could overtake, in the same transaction.
 //  2. Each transaction commits a consumer offset together with the consumer group's generation, so Kafka rejects the

@@ -319,7 +319,7 @@ func TestRule9TheNextOwnerCommitsWhatWasPreparedAndSweepsTheRest(t *testing.T) {
 	}
 }
 
-// Package testing/internal/kafkaproxy shows the wrong results that a shared epoch would cause.
+// Package testing/suites/kafkaproxy shows the wrong results that a shared epoch would cause.
 func TestRule10ARetriedCommitIsFollowedByANewEpoch(t *testing.T) {
 	w := newKafkaTestEnv(t, kafka3())
 	a := w.start(nil)

@@ -23,7 +23,7 @@ func TestRandomPipelines(t *testing.T) {
 
 // TestSuites reruns tests written for the direct runner on Prism.
 func TestSuites(t *testing.T) {
-	suites := []suite{{"./runners/distributed", "-"}, {"./testing/internal/dataflowpaper", "-"}}
+	suites := []suite{{"./runners/distributed", "-"}, {"./testing/suites/dataflowpaper", "-"}}
 	if *all {
 		suites = append(suites, suite{"./testing/streamtest",
 			// These tests have thousands of steps, which take minutes on Prism. TestRandomPipelines runs a subset.
@@ -50,7 +50,7 @@ func test(t *testing.T, variable string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-count=1", "-overlay=testing/internal/otherengine/testdata/overlay.json"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-count=1", "-overlay=internal/testutil/otherengine/testdata/overlay.json"}, args...)...)
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "MILLRACE_TEST_ENGINE="+at, variable)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/mutant"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
-	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/simulate"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/testing/internal/mutant"
+	"github.com/millrace/millrace/internal/testutil/mutant"
 )
 
 var mutate = flag.Bool("mutate", false, "apply each listed mutation to the fault tolerance code, and check that the simulation detects it")

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/testutil/mutant"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/restart"
-	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	_ "github.com/millrace/millrace/internal/testutil/ballast" // reduces garbage collection
+	"github.com/millrace/millrace/internal/testutil/mutant"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/simulate"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/millrace/millrace/testing/internal/mutant"
+	"github.com/millrace/millrace/internal/testutil/mutant"
 )
 
 const (

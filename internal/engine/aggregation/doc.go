@@ -11,5 +11,5 @@
 // A sender may pre-aggregate its elements (lift.go, preaggregate.go). The operators refer to keys and accumulators by table
 // index ([backend.Entry]), and share the generic code in typed.go and the stored forms in saved.go.
 //
-// Invariant: the operators emit the panes that testing/internal/reference defines.
+// Invariant: the operators emit the panes that testing/suites/internal/reference defines.
 package aggregation

@@ -19,7 +19,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/millrace/millrace/testing/internal/spark"
+	"github.com/millrace/millrace/internal/testutil/spark"
 )
 
 func main() {

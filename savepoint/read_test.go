@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/inspect"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners/direct"
@@ -101,6 +102,7 @@ func allForms(in model.PCollection[int]) {
 // TestSpilledStateIsReadCompletely reads spilled state both as typed values and as JSON, and compares it with the
 // values computed from the input.
 func TestSpilledStateIsReadCompletely(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large state")
 	const end = 6000
 	var from *savepoint.Savepoint
 	for restore, n := "", 2000; n <= end; n += 2000 { // each restart adds to the journals

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/streamsql"
 	"github.com/millrace/millrace/testing/streamtest"
@@ -55,6 +56,7 @@ func TestEditedGroupingSetsOfAStreamAreRefused(t *testing.T) {
 }
 
 func TestALongUnionAll(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it plans hundreds of branches")
 	for _, count := range []int{200, 300} {
 		// Neighbors that are both NULL take the type of the other branches.
 		branches := []string{"SELECT 0 AS n", "SELECT NULL", "SELECT NULL", "SELECT NULL", "SELECT NULL"}

@@ -105,7 +105,7 @@ func (s *editedScript) isPartial(line Line) bool {
 
 // After each edit, each branch equals a run from scratch, or the plan has said that it does not.
 func TestRandomEditsOfScripts(t *testing.T) {
-	for i := range cmp.Or(*cases, thorough.Size(3, 30)) {
+	for i := range cmp.Or(*cases, thorough.Size(1, 30)) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomEdits(t, uint64(seed)) })
 	}

@@ -112,6 +112,7 @@ func history(isOrdered bool) (orders []Order) {
 // The stored keys after a long history must agree with EXPLAIN, and the result must be that of a bounded run, which releases
 // nothing early.
 func TestStateIsBoundedAsExplainClaims(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it runs many jobs")
 	over := func(call, frame string) string {
 		return "SELECT concat(id, ' ', " + call + " OVER (PARTITION BY shop ORDER BY at " + frame + ")) FROM s"
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
@@ -46,6 +47,7 @@ func localWindows(rows []Order, zone *time.Location, size, slide, offset int) st
 }
 
 func TestWindowsOfDaysAreLocal(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it runs many jobs")
 	const hourly = "(SELECT window_start AS at, count(*) AS cents FROM TUMBLE(a, at, INTERVAL '1' HOUR) GROUP BY window_start)"
 	const daily = "(SELECT window_start AS at, count(*) AS cents FROM TUMBLE(a, at, INTERVAL '1' DAY) GROUP BY window_start)"
 	berlin, err := time.LoadLocation("Europe/Berlin")

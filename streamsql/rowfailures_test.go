@@ -75,6 +75,7 @@ func TestCorrectingAFailingRowInTheSourceContinuesTheJob(t *testing.T) {
 
 // Checkpoints are due long before the correction is read, and the state must be spilled meanwhile.
 func TestAJobReadsPastAFailingRowWithLittleMemory(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large table")
 	const rows = 20_000
 	j := newScriptJob(t)
 	j.checkpoints.Every = time.Millisecond

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/streamsql"
 	"github.com/millrace/millrace/testing/streamtest"
@@ -54,6 +55,7 @@ func TestATimeFilterKeepsARowWhileItsConditionHolds(t *testing.T) {
 
 // The reference is the same condition with a literal in place of now().
 func TestATimeFilterFollowsHoursThatRepeat(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it runs many jobs")
 	const monthAgo = "now() - INTERVAL '1 month'"
 	endOfFebruary := time.Date(1970, 2, 28, 12, 0, 0, 0, time.UTC)
 	endOfSummer := time.Date(1970, 10, 25, 5, 30, 0, 0, time.UTC)

@@ -160,6 +160,7 @@ func TestResultsMatchNaivePrograms(t *testing.T) {
 
 // The job is stopped after reading half of the events, and then resumes from its last checkpoint.
 func TestAnswersAreTheSameAfterARestart(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it runs each query three times")
 	events := generateEvents(testEventCount())
 	for name, q := range queryTestCases {
 		t.Run(name, func(t *testing.T) {

@@ -44,7 +44,7 @@ func writeTable(path string) error {
 // is the path of a file with the first weeks.
 func inputFlagValue(t *testing.T) (path string) {
 	t.Helper()
-	if thorough.Enabled() {
+	if thorough.Full() {
 		return ""
 	}
 	path = filepath.Join(t.TempDir(), "flights.csv")

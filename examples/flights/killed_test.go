@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/examples/flights/internal/report"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/local"
@@ -32,7 +33,10 @@ var flightsToFiles = killtest.Program{
 
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, flightsToFiles)) }
 
-func TestKilledFlightsJobIsExactlyOnce(t *testing.T) { flightsToFiles.Test(t, *kills) }
+func TestKilledFlightsJobIsExactlyOnce(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it kills processes at random")
+	flightsToFiles.Test(t, *kills)
+}
 
 func runToFiles(folder string) error {
 	s := Settings{Input: filepath.Join(folder, "flights.csv"), Window: time.Hour, Bound: time.Hour, Lateness: 24 * time.Hour}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -239,7 +240,7 @@ func randomChange(random *rand.Rand, list *[]int) (rows []int) {
 func TestJoinsAgreeWithNestedLoops(t *testing.T) {
 	for name, kind := range joinKinds {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(300) {
+			for seed := range thorough.Size[uint64](50, 300) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				match := []func(pair) bool{nil, isAscending}[seed%2]
 				partSize := []int{1, 3, 1000}[random.IntN(3)]

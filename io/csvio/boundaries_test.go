@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
@@ -82,7 +83,7 @@ func randomRecords(random *rand.Rand, opts Options[struct{}]) string {
 
 func TestSplitsHaveTheRecordsAndTheFirstErrorOfASequentialRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.csv")
-	const cases = 600
+	cases := thorough.Size(100, 600)
 	divided := 0
 	for seed := range uint64(cases) {
 		random := rand.New(rand.NewPCG(seed, 1))

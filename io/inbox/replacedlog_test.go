@@ -135,7 +135,7 @@ func TestAResetListsNoTopicOfAnotherApplication(t *testing.T) {
 }
 
 func TestARunningWorkerDetectsARecreatedInboxTopic(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it waits for the Kafka client's retries")
+	thorough.SkipUnlessFull(t, "it waits for the Kafka client's retries")
 	t.Parallel() // the Kafka client retries for several seconds before it reports the unknown topic
 	s := newKafkaService(t)
 	j := s.startWorker(s.runner)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -15,6 +16,7 @@ import (
 // While the broker responds, a reader of an empty partition is caught up. When the broker stops responding, the time
 // since the reader was last caught up grows. A reader with an unread record is not caught up.
 func TestAReaderKnowsWhetherItHasCaughtUp(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for the retries of the client")
 	t.Parallel()
 	c := inProcess(t)
 	topic := c.topic(t, 1)

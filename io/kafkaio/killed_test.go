@@ -47,6 +47,7 @@ var countingProgram = killtest.Program{
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, countingProgram)) }
 
 func TestKilledProcessesWriteEachRecordOnce(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it kills processes at random")
 	n := *kills
 	if thorough.Quick() {
 		n = 1

@@ -238,6 +238,7 @@ func TestOpenAndAbortedTransactionsAreNotRead(t *testing.T) {
 // The last readable records belong to an aborted transaction. Later offsets are blocked by another transaction, which
 // began before the abort and is still open.
 func TestTheEndDoesNotWaitForATransactionThatIsOpen(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for timeouts of the broker")
 	t.Parallel()
 	everyBroker(t, func(t *testing.T, c *testCluster) {
 		topic := c.topic(t, 1)

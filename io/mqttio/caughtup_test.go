@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/state/msglog"
 	"github.com/millrace/millrace/internal/state/msglog/locallog"
 	"github.com/millrace/millrace/internal/testutil/ontime"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/message"
 	"github.com/millrace/millrace/io/mqttio"
 	"github.com/millrace/millrace/model"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestADisconnectedSourceIsNotCaughtUp(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for the timeouts of a connection")
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

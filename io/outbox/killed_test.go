@@ -39,6 +39,7 @@ var deliveryProgram = killtest.Program{
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, deliveryProgram)) }
 
 func TestMessagesOfKilledProcessesArriveOnce(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it kills processes at random")
 	n := *kills
 	if thorough.Quick() {
 		n = 1

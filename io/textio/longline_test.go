@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
@@ -78,6 +79,7 @@ func TestALongLineOfAPlainFileIsNotCopied(t *testing.T) {
 
 // A long line aliases the reader's buffer, so the reader must not reuse that buffer.
 func TestLongLinesStayAsTheyWereRead(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large file")
 	long := func(s string) string { return strings.Repeat(s, defaultLimit/len(s)+1000) }
 	pieces := []string{"first\n", long("abc"), "\r\n", strings.Repeat(strings.Repeat("short", 200)+"\n", 1000), long("defg"), "\n", long("hijkl")}
 	for _, format := range []compression.Format{compression.None, compression.Zstd} {

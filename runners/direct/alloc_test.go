@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -16,6 +17,7 @@ import (
 // TestElementsAreNotAllocated compares the allocations of jobs with n and 2n elements, which cancels out the fixed cost
 // of a job.
 func TestElementsAreNotAllocated(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	for name, c := range map[string]struct {
 		run  func(t *testing.T, n int)
 		most float64

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
@@ -24,7 +25,7 @@ func (splitDiscoverySource) NewSplits(context.Context, func(string) bool) ([]sou
 // The drain is requested during startup, while some tasks without a split are still running their first scheduling
 // step.
 func TestADrainEndsAlthoughTasksHaveNoSplits(t *testing.T) {
-	for range 30 {
+	for range thorough.Size(5, 30) {
 		var p model.Pipeline
 		transforms.ForEach(transforms.Read(&p, splitDiscoverySource{source.Sequence{Unbounded: true, Count: 1, Per: time.Second}}), func(int64) {})
 		r := direct.Runner{Parallelism: 64, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: time.Millisecond}, Logger: slog.New(slog.DiscardHandler)}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/windowing"
@@ -12,9 +13,7 @@ import (
 
 // With this many keys per task, operators prefetch state for upcoming elements. Some keys are evicted in the meantime.
 func TestManyKeysKeepTheirOwnSums(t *testing.T) {
-	if testing.Short() {
-		t.Skip("prefetching needs a large input; run without -short")
-	}
+	thorough.SkipUnlessEnabled(t, "prefetching needs a large input")
 	d := randomKeySource{n: 100_000, keys: 50_000}
 	sum, squares := map[int64]int64{}, map[int64]int64{}
 	for k, n := range d.want() {

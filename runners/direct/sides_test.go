@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -26,6 +27,7 @@ func timestampTriples(p *model.Pipeline, d randomKeySource) keyedInts {
 
 // Both sources are equally fast.
 func TestASourcePausesWhileItsSideInputLoads(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const keys, tasks = 300_000, 2
 	for name, through := range map[string]func(keyedInts) keyedInts{
 		"from its source": func(c keyedInts) keyedInts { return c },

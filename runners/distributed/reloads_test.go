@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
@@ -25,7 +26,7 @@ func loadNumbered(n int) map[int]int {
 // A portable runner may retry a bundle, or read a split in another task, so a task's previous load is not a valid base.
 func TestLookupsFindWholeLoadsThroughRetriesAndRestores(t *testing.T) {
 	const lookups = 40
-	for seed := range uint64(4) {
+	for seed := range thorough.Size[uint64](2, 4) {
 		versions := rowFeed(0, 40, time.Second, true)
 		versions.splits = versions.splits[:1]
 

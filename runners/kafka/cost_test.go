@@ -23,6 +23,7 @@ import (
 func withDeferredCommits(r *kafka.Runner) { r.CommitEvery = 20 * r.TransactionEvery }
 
 func TestDeferredWorkSurvivesHandoversAndKills(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.feed.each = 600
 	trickle := func(m *member, from, to int64) {
@@ -70,7 +71,7 @@ func (w *kafkaTestEnv) keepRecords() {
 
 // The test runs at the default settings and in real time, because the result is a rate.
 func TestANearlyIdleApplicationWritesLittle(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it measures a whole window of one minute")
+	thorough.SkipUnlessFull(t, "it measures a whole window of one minute")
 	if testing.Short() {
 		t.Skip("it takes a minute; run without -short")
 	}

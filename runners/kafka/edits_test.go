@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/runner/program"
 	destinations "github.com/millrace/millrace/internal/sinkcontract/mirror"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
@@ -83,6 +84,7 @@ func (observe observedLog) Write(line []byte) (int, error) {
 }
 
 func TestNoWorkerStartsWhileAnUpgradeReplacesTheState(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, to, dir := newKafkaTestEnv(t), mirror{new(ledger)}, t.TempDir()
 	w.deploy("first", to, plus(func() int64 { return 1 }))
 	w.updatesRows(20, to, nil)
@@ -121,6 +123,7 @@ func TestNoWorkerStartsWhileAnUpgradeReplacesTheState(t *testing.T) {
 }
 
 func TestTheReportListsUnverifiedConsumers(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, to, dir := newKafkaTestEnv(t), mirror{new(ledger)}, t.TempDir()
 	compute := func(c pairs) pairs { return plus(func() int64 { return 1 })(transforms.Reshuffle(c)) }
 	unverified := func(change func(*kafka.Runner)) string {

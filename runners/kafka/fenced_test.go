@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -172,6 +173,7 @@ func (p drowsyPen) Prepare(ctx context.Context) ([]byte, error) {
 }
 
 func TestWorkerRemovesOutputPreparedAfterItsSuccessorSwept(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w := newKafkaTestEnv(t)
 	d := &drowsy{ledger: new(ledger), wake: make(chan struct{})}
 	w.build = func(p *model.Pipeline) {

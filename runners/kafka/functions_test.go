@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka"
@@ -192,6 +193,7 @@ func TestOtherValuesOfASinkOnlyCauseAWarning(t *testing.T) {
 }
 
 func TestAnUpgradeCorrectsEditedValuesAfterTheWarning(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	const added = 1 << 40
 	w, to, dir := newKafkaTestEnv(t), mirror{new(ledger)}, t.TempDir()
 	deploy := func(n int64) { w.deploy(fmt.Sprint(n), to, plus(func() int64 { return n })) }

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/internal/kafkautil"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -80,6 +81,7 @@ func (w *kafkaTestEnv) endTransaction(producer int64, outcome kafka.Outcome) {
 }
 
 func TestHangingTransactionOfAWorkerIsNamedAndCommitted(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	a := w.start(withShortSessionTimeout)
 	a.has(groups)

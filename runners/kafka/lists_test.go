@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
@@ -50,6 +51,7 @@ func (w *kafkaTestEnv) hasListsInParts(dir string) {
 }
 
 func TestAppResumesFromListsThatWereSavedInParts(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 2000
 	w.runs(longLists)

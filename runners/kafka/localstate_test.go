@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka"
@@ -64,6 +65,7 @@ func filesIn(dir, pattern string) (list []string) {
 }
 
 func TestARestartReadsOnlyTheTail(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large state")
 	w, dir := newLargeStateEnv(t), t.TempDir()
 	local := func(r *kafka.Runner) { r.LocalDir = dir }
 	first := w.start(local)
@@ -109,6 +111,7 @@ func TestCopyThatIsCorruptCostsOnlyTime(t *testing.T) {
 }
 
 func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w, dir, store := newLargeStateEnv(t), t.TempDir(), t.TempDir()
 	standby := func(r *kafka.Runner) {
 		withShortSessionTimeout(r)
@@ -156,6 +159,7 @@ func (w *kafkaTestEnv) ships(store string) []string {
 }
 
 func TestSnapshotsInAnObjectStore(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w, store, other := newLargeStateEnv(t), t.TempDir(), t.TempDir()
 	objects := w.ships(store)
 	ship := func(dir string) func(*kafka.Runner) {
@@ -209,6 +213,7 @@ func (s *slowStore) Put(ctx context.Context, name string, r io.Reader) error {
 }
 
 func TestALogStaysUntilItsSnapshotIsInTheStore(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large state")
 	w := newKafkaTestEnv(t, kfake.NumBrokers(1)) // with one broker, a single request purges all partitions
 	w.feed.each = 1300
 	w.runs(largeStatePipeline)

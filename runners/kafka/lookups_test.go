@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -110,6 +111,7 @@ func wantRefusal(t *testing.T, err error, texts ...string) {
 }
 
 func TestWorkersAndUpgradesDoNotDropWaitingElements(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	l := newEditedLookup(t)
 	w := l.w
 	l.use("old")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -119,6 +120,7 @@ func (m *member) endsWell() {
 }
 
 func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 2000
 	w.runs(allStateKindsPipeline)
@@ -190,6 +192,7 @@ func TestSavepointWaitsForInFlightBlocks(t *testing.T) {
 }
 
 func TestInterruptedRestoreStartsOver(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.alone(dir, 430, 2)
 	restoring := func(r *kafka.Runner) { withShortSessionTimeout(r); r.Restore = dir }

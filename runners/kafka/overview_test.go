@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/status"
@@ -66,6 +67,7 @@ func TestApplicationReportCoversAllWorkers(t *testing.T) {
 }
 
 func TestApplicationReportShowsWhatItLacks(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w := newKafkaTestEnv(t)
 	w.ran()
 	if r := w.reportApplication(); len(r.Workers) != 0 || len(r.Missing) != groups || r.Watermark != model.MinTimestamp {

@@ -50,7 +50,7 @@ func TestAWorkerWaitsForAClusterThatIsStarting(t *testing.T) {
 }
 
 func TestAWorkerWaitsForABrokerThatIsSilentForTenSeconds(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it waits for a request to time out")
+	thorough.SkipUnlessFull(t, "it waits for a request to time out")
 	w := newKafkaTestEnv(t)
 	answering, answer := context.WithCancel(t.Context())
 	defer answer()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -86,6 +87,7 @@ func (f acknowledged) Acknowledge(_ context.Context, left []source.Split) error 
 }
 
 func TestASplitThatEndsJustBeforeItsKeyGroupMovesIsAcknowledged(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w := newKafkaTestEnv(t)
 	src := acknowledged{w.feed, new(sync.Map)}
 	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, src)) }

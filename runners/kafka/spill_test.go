@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/transforms"
@@ -102,6 +103,7 @@ func TestSpilledStateIsRestoredFromItsSnapshot(t *testing.T) {
 }
 
 func TestSpillingStandbyTakesOverWithoutLoadingTheState(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large state")
 	w, dir := newLargeStateEnv(t), t.TempDir()
 	standby := func(r *kafka.Runner) { spilling(dir)(r); r.Standbys = 1 }
 	first, second := w.start(standby), w.start(standby)
@@ -117,6 +119,7 @@ func TestSpillingStandbyTakesOverWithoutLoadingTheState(t *testing.T) {
 }
 
 func TestSpilledStateFollowsItsFormerName(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large state")
 	w, dir := newLargeStateEnv(t), t.TempDir()
 	first := w.start(spilling(dir))
 	w.takes(500, first)
@@ -185,6 +188,7 @@ func TestStoredTopicsWithSpilledState(t *testing.T) {
 
 // Each key's list grows with every transaction. Without a memory budget, the whole list would be logged each time.
 func TestGrowingListCostsLittleOnTheBroker(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large state")
 	const valueBytes, perRound, rounds = 1000, 25, 60
 	w := newKafkaTestEnv(t)
 	w.keepRecords()

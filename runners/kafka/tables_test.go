@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/runner/program"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/direct"
@@ -97,6 +98,7 @@ func (w *kafkaTestEnv) tryUpgradeHalf(half func(kafka.Runner, context.Context, *
 }
 
 func TestTablePipelineIsUpgraded(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 220
 	before := newShop(2, false)

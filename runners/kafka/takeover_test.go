@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 	"github.com/millrace/millrace/transforms"
@@ -29,6 +30,7 @@ type earlierBalancer struct {
 func (b earlierBalancer) ProtocolName() string { return b.protocol }
 
 func TestAWorkerWaitsForThoseOfALowerLevel(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it waits for session timeouts")
 	w := newKafkaTestEnv(t)
 	creator := w.start(nil)
 	w.reads(500)

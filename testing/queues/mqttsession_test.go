@@ -70,7 +70,7 @@ func TestMQTTSubscribesAgainInALostOrEmptySession(t *testing.T) {
 	dir := t.TempDir()
 	for _, session := range []string{"new", "lost", "empty"} {
 		if session == "empty" {
-			thorough.SkipUnlessEnabled(t, "waits for a minute")
+			thorough.SkipUnlessFull(t, "waits for a minute")
 		}
 		for _, clean := range map[string][]bool{"lost": {true}, "empty": {true, false}}[session] {
 			connectBriefly(t, clean)
@@ -97,7 +97,7 @@ func TestMQTTSubscribesToAFilterThatAnotherBrokerLacks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.deferred {
-				thorough.SkipUnlessEnabled(t, "waits for a minute")
+				thorough.SkipUnlessFull(t, "waits for a minute")
 			}
 			startMosquitto(t, "allow_anonymous true")
 			retaining := mqttio.Sink(mqttio.SinkOptions[string]{Broker: mqttBroker, Topic: func(e string) string { return "t/" + e }, Retain: true})
@@ -131,7 +131,7 @@ func TestMQTTSubscribesToAFilterThatAnotherBrokerLacks(t *testing.T) {
 }
 
 func TestMQTTSharedClientIDFailsAJob(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "waits for a minute")
+	thorough.SkipUnlessFull(t, "waits for a minute")
 	startMosquitto(t, "allow_anonymous true")
 	failed := make(chan error, 2)
 	for range 2 {

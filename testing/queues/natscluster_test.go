@@ -83,7 +83,7 @@ func storedBodies(t *testing.T, stream jetstream.Stream, subject string, last ui
 
 // A job copies messages within a replicated stream, so each kill interrupts both its source and its sink.
 func TestNATSClusterLeaderKilled(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "waits for leader elections")
+	thorough.SkipUnlessFull(t, "waits for leader elections")
 	nodes, js := startNATSCluster(t)
 	var stream jetstream.Stream
 	eventually(t, "the stream", func() bool {
@@ -156,7 +156,7 @@ func TestNATSClusterLeaderKilled(t *testing.T) {
 }
 
 func TestNATSWithoutAQuorumIsAnOutage(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "waits for leader elections")
+	thorough.SkipUnlessFull(t, "waits for leader elections")
 	nodes, js := startNATSCluster(t)
 	var stream jetstream.Stream
 	eventually(t, "the stream", func() bool {

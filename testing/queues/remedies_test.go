@@ -92,7 +92,7 @@ func TestNATSSinkWritesOnceBothSizeLimitsAreRaised(t *testing.T) {
 }
 
 func TestNATSSinkRejectsASubjectOverTheControlLine(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "waits for the timeouts of two commits")
+	thorough.SkipUnlessFull(t, "waits for the timeouts of two commits")
 	long := strings.Repeat("x", 5000)
 	start := func(maxControlLine int32) (sink.Sink[string], jetstream.Stream) {
 		options := natsOptions(t.TempDir(), nil)
@@ -129,7 +129,7 @@ func TestNATSSinkRejectsASubjectOverTheControlLine(t *testing.T) {
 }
 
 func TestNATSReadsOnceItMayPullMessages(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "waits for a minute")
+	thorough.SkipUnlessFull(t, "waits for a minute")
 	dir := t.TempDir()
 	deny := &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"$JS.API.CONSUMER.MSG.NEXT.>"}}}
 	s, address, js := embedNATS(t, natsOptions(dir, deny))

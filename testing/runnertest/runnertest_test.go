@@ -23,7 +23,7 @@ import (
 )
 
 func TestDirectRunner(t *testing.T) {
-	runnertest.Check(t, runnertest.Config{Quick: !thorough.Enabled(), Open: directRunner})
+	runnertest.Check(t, runnertest.Config{Quick: thorough.Quick(), Open: directRunner})
 }
 
 func directRunner(t *testing.T, s runnertest.Setup) runners.Runner {
@@ -61,7 +61,8 @@ func kafkaRunners(t *testing.T) func(*testing.T, runnertest.Setup) runners.Runne
 }
 
 func TestKafkaRunner(t *testing.T) {
-	runnertest.Check(t, runnertest.Config{Quick: !thorough.Enabled(), Open: kafkaRunners(t)})
+	thorough.SkipUnlessEnabled(t, "it starts an application for each scenario")
+	runnertest.Check(t, runnertest.Config{Quick: thorough.Quick(), Open: kafkaRunners(t)})
 }
 
 func TestFlink(t *testing.T) {

@@ -78,7 +78,7 @@ func TestSourceThatPollsForADay(t *testing.T) {
 
 func TestSourceThatPollsBesideAScript(t *testing.T) {
 	parallelisms := []int{2}
-	if thorough.Enabled() { // each case polls for a simulated day
+	if thorough.Full() { // each case polls for a simulated day
 		parallelisms = []int{1, 2, 5}
 	}
 	for _, n := range parallelisms {

@@ -69,6 +69,7 @@ func (text fatalLog) Write(line []byte) (int, error) {
 }
 
 func TestUpgradeContinuesAfterEachKill(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for the session timeouts of killed processes")
 	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "in", "out"), kfake.GroupMinSessionTimeout(time.Millisecond))
 	defer cluster.Close()
 	broker := cluster.ListenAddrs()[0]

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/internal/rehearsal/protocol"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/checkpoint"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
@@ -147,6 +148,7 @@ func (a app) expectUnchanged(t *testing.T) {
 const roundedAnn = "sink totals: 3 results, 1 different\n  key \"ann\"\n    old: {Key: \"ann\", Value: 3}\n    new: {Key: \"ann\", Value: 4}\n"
 
 func TestRehearsalsHaveNoSideEffects(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	a := stoppedApp(t)
 	from, err := checkpoint.Find(vfs.Default, filepath.Join(a.dir, "state"), backend.DefaultKeyGroups)
 	if must(t, err); from.SinksCommitted {
@@ -187,6 +189,7 @@ func TestRehearsalsHaveNoSideEffects(t *testing.T) {
 }
 
 func TestProgramCannotRunTheRealJob(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	a := app{dir: t.TempDir(), input: "sequence", version: "seldom"}
 	a.runAndStop(t, 1)
 	a.expectUnchanged(t)
@@ -201,6 +204,7 @@ func TestProgramCannotRunTheRealJob(t *testing.T) {
 }
 
 func TestCorrectionsAreRehearsedWithoutReadingTheSource(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	a := app{dir: t.TempDir(), input: "table"}
 	a.addFile(t, "1", "ann,1\nbob,3\ncy,7\n")
 	a.runAndStop(t, 3)
@@ -219,6 +223,7 @@ func TestCorrectionsAreRehearsedWithoutReadingTheSource(t *testing.T) {
 }
 
 func TestAdvancingWatermarksAreDeterministic(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	a := app{dir: t.TempDir(), input: "times"}
 	a.addFile(t, "1", "0\n")
 	a.runAndStop(t, 1)
@@ -286,6 +291,7 @@ func TestWhileProductionRuns(t *testing.T) {
 }
 
 func TestKafkaOffsetsStayUnchanged(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many processes")
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "t"))
 	must(t, err)
 	defer cluster.Close()

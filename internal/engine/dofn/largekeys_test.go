@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/internal/operatortest"
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/windowing"
@@ -260,6 +261,7 @@ func TestAJournalOutlivesACellThatIsDropped(t *testing.T) {
 }
 
 func TestLargeKeysAreSavedAsTheyAre(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large keys")
 	operatortest.CheckLargeKeysAreSavedAsTheyAre(t, doFnKinds)
 }
 

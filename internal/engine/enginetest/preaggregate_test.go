@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
@@ -152,7 +153,7 @@ func runTriggered(t *testing.T, seed uint64, preAggregates bool, keysByStep []in
 }
 
 func TestPreAggregationUnderATriggerChangesNoPane(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range thorough.Size[uint64](20, 200) {
 		keys := slices.Repeat([]int{1 + int(seed%4)}, 50)
 		want := runTriggered(t, seed, false, keys, 300)
 		got := runTriggered(t, seed, true, keys, 300)
@@ -166,6 +167,7 @@ func TestPreAggregationUnderATriggerChangesNoPane(t *testing.T) {
 }
 
 func TestPreAggregationPausesWhileKeysDiffer(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const stepLen = 4000
 	different := slices.Repeat([]int{5000}, 20)
 	run := runTriggered(t, 1, true, different, stepLen)

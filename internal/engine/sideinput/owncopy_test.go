@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 type mapPool map[[sha256.Size]byte]*backend.Pooled
@@ -20,6 +21,7 @@ func (p mapPool) Intern(digest [sha256.Size]byte, candidate *backend.Pooled) *ba
 
 // Each stage stands for a key group, which starts with whole values. Its reference is a task that saves nothing.
 func TestKeyGroupsThatShareRowsDoNotSeeTheChangesOfOthers(t *testing.T) {
+	thorough.LimitCases(t, 20)
 	rapid.Check(t, func(t *rapid.T) {
 		pool := mapPool{}
 		groups := []*sideStage{newSideStage(t), newSideStage(t)}

@@ -59,7 +59,7 @@ func TestKnownResults(t *testing.T) {
 	}
 	for _, l := range loops {
 		for events, want := range want[l.query] {
-			if events > 100_000 && !thorough.Enabled() {
+			if events > 100_000 && !thorough.Full() {
 				continue
 			}
 			got, err := l.run(t.Context(), nexmark.Config{Events: events, Parallelism: 2})
@@ -83,7 +83,7 @@ func TestAgreesWithOracle(t *testing.T) {
 				t.Fatal(err)
 			}
 			parallelisms := []int{1, 2, 3, 7, 50, 64}
-			if events > 20_001 && !*full || !thorough.Enabled() {
+			if events > 20_001 && !*full || !thorough.Full() {
 				parallelisms = []int{3, 50}
 			}
 			for _, p := range parallelisms {

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/nexmark/oracle"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
 func TestSQLEqualsTheOracle(t *testing.T) {
-	c := nexmark.Config{Events: 30_000, Parallelism: 2, SQL: true}
+	c := nexmark.Config{Events: thorough.Size[int64](10_000, 30_000), Parallelism: 2, SQL: true}
 	for _, q := range SQLQueries() {
 		want, err := oracle.Compute(q, c.Events)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // A cost that is quadratic in the length of the text would take many minutes here.
@@ -52,7 +53,7 @@ func TestSimplePatternsAgreeWithTheGeneralMethod(t *testing.T) {
 		}
 		return pick("a", "b", "1", ".", "[ab]") + pick("", "*", "+", "?", "{1,2}", "*?", "+?", "??", "{2}")
 	}
-	for range 5000 {
+	for range thorough.Size(1000, 5000) {
 		source := ""
 		for range 1 + random.IntN(4) {
 			source += pick(atom(), "("+atom()+")", "("+atom()+atom()+")", "(?:"+atom()+"("+atom()+"))")

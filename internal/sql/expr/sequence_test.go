@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 func randomText(r *rand.Rand, pieces []string, most int) (s string) {
@@ -23,7 +24,8 @@ func TestSequencesMatchLikeGeneralPatterns(t *testing.T) {
 	characters := []string{"a", "a", "b", "=", "1", " ", "\n", "é", "\u2003", "A", "\xff"}
 	r := rand.New(rand.NewPCG(1, 2))
 	sequences := 0
-	for range 4000 {
+	patterns := thorough.Size(800, 4000)
+	for range patterns {
 		source := randomText(r, []string{"^", "", "", "(?m)"}, 1)
 		for range 1 + r.IntN(4) {
 			part := atoms[r.IntN(len(atoms))] + quantifiers[r.IntN(len(quantifiers))]
@@ -49,7 +51,7 @@ func TestSequencesMatchLikeGeneralPatterns(t *testing.T) {
 			}
 		}
 	}
-	if sequences < 500 {
+	if sequences < patterns/8 {
 		t.Errorf("only %d patterns are sequences", sequences)
 	}
 }

@@ -87,7 +87,7 @@ type unreadSource struct{ source.Source[upsert] }
 func (unreadSource) Bounded() bool { return false }
 
 func TestAConvertedJoinRetractsWhatItsPredecessorHasEmitted(t *testing.T) {
-	for _, s := range specs() {
+	for _, s := range thorough.Sample(3, specs()) {
 		t.Run(fmt.Sprint(s.Kind, " ", s.Match != nil), func(t *testing.T) {
 			checkConversion(t, s, shape{sets: 8, rowsPerSet: 4, keys: 3, values: 3, width: 60}) // equal rows cause deviations
 		})
@@ -95,7 +95,7 @@ func TestAConvertedJoinRetractsWhatItsPredecessorHasEmitted(t *testing.T) {
 }
 
 func TestAKeyInAJournalIsConverted(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "stores a large key")
+	thorough.SkipUnlessFull(t, "stores a large key")
 	checkConversion(t, pagedjoin.Spec{Kind: logical.LeftJoin, Absent: absent}, shape{sets: 12, rowsPerSet: 6, keys: 1, values: 1000, width: 3000})
 }
 

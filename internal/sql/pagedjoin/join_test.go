@@ -139,7 +139,7 @@ func TestAJoinEqualsNestedLoopsAfterEachChange(t *testing.T) {
 				tables := [2][][]row{make([][]row, shape.sets), make([][]row, shape.sets)}
 				random := rand.New(rand.NewPCG(1, 2))
 				var want []map[row]int
-				for step := range 250 {
+				for step := range thorough.Size(80, 250) {
 					side, u := random.IntN(2), shape.draw(random, step)
 					inputs[side].Add(model.Timestamp(step*(1+side)), u) // the left input is behind
 					tables[side][u.Key] = u.Value
@@ -194,7 +194,7 @@ func TestAResultHasTheTimeOfItsChangeAndNeverAnEarlierOne(t *testing.T) {
 }
 
 func TestAChangeWithMoreResultsThanOnePart(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "joins many rows with each kind of join")
+	thorough.SkipUnlessFull(t, "joins many rows with each kind of join")
 	const partners = 2*engine.MaxPartSize + 100
 	for _, s := range specs() {
 		var p model.Pipeline

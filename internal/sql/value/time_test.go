@@ -4,12 +4,14 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 func TestUTCParserAgreesWithParseTime(t *testing.T) {
 	var p UTCParser
 	random, at := rand.New(rand.NewPCG(1, 2)), time.Date(1969, 12, 31, 0, 0, 0, 0, time.UTC)
-	for range 200_000 {
+	for range thorough.Size(20_000, 200_000) {
 		at = at.Add(time.Duration(random.Int64N(3e9)))
 		text := []byte(at.Truncate([]time.Duration{1e3, 1e6, 1e9}[random.IntN(3)]).Format(time.RFC3339Nano))
 		damaged := random.IntN(2) == 0

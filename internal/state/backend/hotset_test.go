@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // A textTable has no due times, and compresses early.
@@ -61,6 +62,7 @@ func TestOnlyKeysThatChangeOftenStayDecoded(t *testing.T) {
 }
 
 func TestNewKeysNeedNoReadsSoonAfterARestore(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	const keys = 10_000
 	for _, budget := range []int64{256 << 10, 1 << 30} {
 		s := backendtest.New()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
@@ -67,7 +68,8 @@ func (l loaded) save(t *testing.T, into map[string][]byte) {
 // Each task loads the state of its own key groups, regardless of the parallelism at which the state was saved. It skips
 // most entries of other tasks without reading them.
 func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
-	const keys, windows = 20_000, 20
+	const windows = 20
+	keys := thorough.Size(4000, 20_000)
 	one := newTestTaskState(t, 0, 1)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for k := range keys {
@@ -109,6 +111,7 @@ func TestTasksLoadTheirOwnKeyGroups(t *testing.T) {
 
 // Megabytes of changes span several batches, and each batch contains changes of every kind.
 func TestManyChanges(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	const keys = 200_000
 	one, entries := newTestTaskState(t, 0, 1), map[string][]byte{}
 	set := func(k, v int) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -95,6 +96,7 @@ func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
 }
 
 func TestAfterARestartWithLessMemoryNewKeysSoonNeedNoRead(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	const keys = 30_000
 	s, want := backendtest.New(), listed{}
 	l := openLists(s.Open(1<<30), appended)

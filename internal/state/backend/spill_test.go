@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/state/backend"
 	"github.com/millrace/millrace/internal/state/backend/backendtest"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
@@ -320,6 +321,7 @@ func TestPointReadsEndSoonAfterARestart(t *testing.T) {
 }
 
 func TestAScanThatCannotLoadKeysWaitsForMissingOnes(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	const keys = 40_000
 	s := backendtest.New()
 	open := func(d *backend.Store) (touch func(first, end int)) {

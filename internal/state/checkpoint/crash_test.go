@@ -238,6 +238,7 @@ var injectedBugs = []struct {
 }
 
 func TestMutationsAreDetected(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it tests the crash test with each injected bug")
 	for _, p := range injectedBugs {
 		t.Run(p.name, func(t *testing.T) {
 			for seed := range uint64(4) {

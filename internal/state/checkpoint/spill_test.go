@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // nthStateKey returns the nth key of the state with the given ID, in one of eight key groups.
@@ -217,6 +219,7 @@ func stagedFiles(t *testing.T, fs vfs.FS, suffix string) (paths []string) {
 
 // Two tasks spill counters to the same store. They have more keys than fit in one table.
 func TestTasksPageSideBySide(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	const keys, part, rounds = maxTableKeys + 4000, 1000, 2
 	s := mustOpen(t, vfs.NewMem())
 	defer s.Close()

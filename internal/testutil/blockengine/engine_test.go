@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/testutil/blockengine"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -20,7 +21,7 @@ func TestWindowsWithManyKeys(t *testing.T) {
 		numbers = append(numbers, i)
 		want[model.KVOf(i%minutes, i%keys)] += i
 	}
-	for seed := range uint64(5) {
+	for seed := range thorough.Size[uint64](1, 5) {
 		var p model.Pipeline
 		timed := transforms.WithTimestamps(transforms.Create(&p, numbers...), func(i int) model.Timestamp {
 			return model.TimestampOf(time.Unix(int64(i%minutes)*60, 0))

@@ -1,12 +1,18 @@
-// Package thorough selects between quick and thorough test modes. It is only for tests.
+// Package thorough selects how much the tests do. It is only for tests.
 //
-// A plain go test runs in quick mode, which skips tests that build programs or rerun a package's tests on another
-// runner, and most tests that kill processes. Some other tests use fewer random cases or smaller inputs. Thorough mode
-// is enabled by MILLRACE_THOROUGH, as in .ci/run and .ci/soak, and also by -run, -bench or a test-specific flag such as
-// -kills. MILLRACE_THOROUGH=small runs the tests of thorough mode with the sizes of quick mode, for the race detector.
+// There are three modes:
+//
+//   - Quick, a plain go test. Tests use few random cases and small inputs. Those that build programs, rerun a package's
+//     tests on another runner or take seconds for another reason are skipped.
+//   - MILLRACE_THOROUGH=small, as in .ci/run. The skipped tests run too, with the same sizes. Only those that need a large
+//     input or wait for a timeout remain skipped.
+//   - MILLRACE_THOROUGH=1, as in .ci/soak. All tests run, with their full sizes. If the variable is not set, -run, -bench
+//     and a test-specific flag such as -kills also select this mode. With -short, as for the race detector, the sizes stay
+//     quick.
 //
 // The switch is an environment variable because go test ./... rejects a flag that some packages lack, and a build
-// tag would force recompilation.
+// tag would force recompilation. Call this package only from within a test; otherwise go test does not record the variable,
+// and may reuse the cached result of another mode.
 package thorough
 
 import (
@@ -17,14 +23,10 @@ import (
 	"testing"
 )
 
-// Quick reports whether tests should save time: in quick mode or with -short.
-func Quick() bool { return testing.Short() || !Enabled() }
+// Enabled reports whether the mode is not quick.
+func Enabled() bool { return isRequested() }
 
-// Enabled reports whether thorough mode is enabled, regardless of -short. Call it only from within a test; otherwise
-// go test does not record the environment variable and may reuse a cached quick result.
-func Enabled() bool { return enabledByEnv() }
-
-var enabledByEnv = sync.OnceValue(func() bool {
+var isRequested = sync.OnceValue(func() bool {
 	is := os.Getenv("MILLRACE_THOROUGH") != ""
 	flag.Visit(func(f *flag.Flag) {
 		is = is || f.Name == "test.run" || f.Name == "test.bench" || !strings.HasPrefix(f.Name, "test.")
@@ -32,10 +34,30 @@ var enabledByEnv = sync.OnceValue(func() bool {
 	return is
 })
 
-// SkipUnlessEnabled skips t unless thorough mode is enabled. The reason argument explains why the test is slow.
+// Full reports whether all tests run.
+func Full() bool { return Enabled() && os.Getenv("MILLRACE_THOROUGH") != "small" }
+
+// Quick reports whether tests use their quick sizes instead of the full ones.
+func Quick() bool { return testing.Short() || !Full() }
+
+// SkipUnlessEnabled skips t in quick mode. The reason argument explains why the test is slow.
 func SkipUnlessEnabled(t *testing.T, reason string) {
 	t.Helper()
 	if !Enabled() {
-		t.Skipf("%s; enable with -run %s, or MILLRACE_THOROUGH=1", reason, t.Name())
+		skip(t, reason)
 	}
+}
+
+// SkipUnlessFull leaves t to .ci/soak. A quicker test must cover the same kind of check. The reason argument explains why
+// the test is slow.
+func SkipUnlessFull(t *testing.T, reason string) {
+	t.Helper()
+	if !Full() {
+		skip(t, reason)
+	}
+}
+
+func skip(t *testing.T, reason string) {
+	t.Helper()
+	t.Skipf("%s; enable with MILLRACE_THOROUGH=1", reason)
 }

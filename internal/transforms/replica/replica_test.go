@@ -123,11 +123,7 @@ func (d *database) replicate(checkpoints direct.Checkpoints) (map[string]string,
 }
 
 func TestTheTableEqualsTheDatabaseWhereverItsRowsAre(t *testing.T) {
-	size := 30_000
-	if testing.Short() { // the full size takes many minutes with the race detector
-		size = 6000
-	}
-	d := newHistory(size)
+	d := newHistory(thorough.Size(6000, 30_000))
 	for name, checkpoints := range map[string]direct.Checkpoints{
 		"without a directory": {},
 		"in memory":           {Dir: t.TempDir(), Every: 20 * time.Millisecond},

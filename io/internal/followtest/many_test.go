@@ -46,6 +46,7 @@ func largestManifest(state string) (size int64) {
 }
 
 func TestCheckpointsDoNotListManyFiles(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it reads thousands of files")
 	const n = 3000
 	for name, opts := range map[string]textio.Options{"plain": {}, "timed": {EventTime: func(string) model.Timestamp { return 1 }}} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -126,7 +127,7 @@ func (h *history) act() {
 
 func TestInputThatKeepsItsBoundIsNeverLate(t *testing.T) {
 	modes := []files.Follow{{}, {IgnoreClock: true}, {FollowClock: time.Minute}}
-	for seed := range 45 {
+	for seed := range thorough.Size(9, 45) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newFollowFixture(t)
 			w.unprivileged()

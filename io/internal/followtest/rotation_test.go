@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/jsonio"
@@ -196,7 +197,7 @@ func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
 	for _, scheme := range schemes {
 		for _, pattern := range scheme.patterns {
 			for pace, pause := range paces {
-				for _, size := range []int{2, 600} {
+				for _, size := range thorough.Sample(2, []int{2, 600}) {
 					t.Run(fmt.Sprint(scheme.name, " ", pattern, " ", pace, " ", size), func(t *testing.T) {
 						w := newFollowFixture(t)
 						w.mkdir("old", "pods", "containers")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/internal/schemaregistry"
 	"github.com/millrace/millrace/io/tables/internal/schemas"
 	"github.com/millrace/millrace/io/tables/internal/service"
@@ -219,7 +220,8 @@ func randomSchema(r *rand.Rand) (fields []testField, record func() []byte) {
 
 func TestSplitRecordsGiveTheRowsAndErrorsOfTheirJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	const schemaCount, recordCount = 2000, 30
+	const recordCount = 30
+	schemaCount := thorough.Size(400, 2000)
 	valid := 0
 	for range schemaCount {
 		fields, record := randomSchema(r)

@@ -12,6 +12,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/millrace/millrace/internal/sql/command"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/tables/filetable"
 	"github.com/millrace/millrace/streamsql"
 )
@@ -256,6 +257,7 @@ func TestNestedParquet(t *testing.T) {
 }
 
 func TestLargeFilesAreNotSplitInsideCells(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	for _, c := range []struct{ record, options string }{
 		{"1,\"first line\n2,second\n3,third\"\n", "header => true"},
 		{"1,\"first line\n2,second\n3,third\"\n", "lazy_quotes => true"},

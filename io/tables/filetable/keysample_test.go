@@ -28,6 +28,7 @@ func joinOrder(n *logical.Node) string {
 }
 
 func TestJoinsLeaveTheWrittenOrderOnlyOnEvidence(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	// The days are sparse, so their range is misleading. Half of the values of hot are 0, and the others are unique.
 	tables := map[string]string{
 		"sales":   "n / 1000 * 9999 AS day, n % 100 AS store, n * 7 % 400 AS item, n % 3000 AS w, n % 12000 AS p FROM generate_series(0, 29999)",

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 func allocatedBy(f func()) uint64 {
@@ -69,6 +71,7 @@ func pipeLongLine(t *testing.T, start string, length int) (accepted func() int) 
 }
 
 func TestAnOverlongLineIsRefusedBeforeItsEnd(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	const limit = 16 << 20
 	for _, c := range []struct{ table, format, start string }{
 		{"t (a text)", "csv", "a\nfirst\n"},
@@ -87,6 +90,7 @@ func TestAnOverlongLineIsRefusedBeforeItsEnd(t *testing.T) {
 }
 
 func TestReadingContinuesAfterASkippedOverlongLine(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	long := strings.Repeat("x", 1<<20) + "\n"
 	rows := func(row string) string { return strings.Repeat(row+"\n", 300_000) } // enough for parallel decoding
 	inDirectory(t, files{
@@ -100,6 +104,7 @@ func TestReadingContinuesAfterASkippedOverlongLine(t *testing.T) {
 }
 
 func TestWindowFunctionsOfLongRowsSpanPiecesAndPages(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	var csv strings.Builder
 	csv.WriteString("id,s\n")
 	for id := range 100 {

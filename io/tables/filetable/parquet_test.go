@@ -195,7 +195,7 @@ func randomCondition(random *rand.Rand, c testColumn, depth int) string {
 
 func TestSkippingByStatisticsKeepsTheResult(t *testing.T) {
 	inDirectory(t, nil)
-	for seed := range uint64(3) {
+	for seed := range thorough.Size[uint64](1, 3) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		writeColumns(t, roughlySortedKeys(random), seed%2 == 0, parquet.DataPageVersion(1+int(seed%2)))
 		if seed == 2 {

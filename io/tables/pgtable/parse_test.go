@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/tables/internal/service"
 )
 
@@ -148,7 +149,8 @@ func randomText(r *rand.Rand, s sample) []byte {
 }
 
 func TestParserMatchesConversionOfRandomRows(t *testing.T) {
-	const tables, rowsPerTable = 2000, 100
+	const rowsPerTable = 100
+	tables := thorough.Size(200, 2000)
 	r := rand.New(rand.NewPCG(1, 2))
 	accepted := 0
 	for range tables {

@@ -51,7 +51,7 @@ func TestChildRowsSurviveARepeatedCommit(t *testing.T) {
 }
 
 func TestALargeReloadWritesOnlyItsDifference(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it loads a large table twice")
+	thorough.SkipUnlessFull(t, "it loads a large table twice")
 	d := newPostgres(t)
 	load := fmt.Sprintf("INSERT INTO products SELECT i, 1 FROM generate_series(1, %d) i", largeCommitRows)
 	d.exec("CREATE TABLE products (k int PRIMARY KEY, v int)", "CREATE TABLE copied_products (k int PRIMARY KEY, v int, mark text)", load)

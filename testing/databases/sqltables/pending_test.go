@@ -13,7 +13,7 @@ import (
 // A constraint rejects a row near the end of a large snapshot. If MILLRACE_EARLIER_SQL is set, that program leaves the
 // checkpoint. Release b1ae837f has then committed the first 100,000 rows.
 func TestUncommittedRowsOfACheckpointAreCommittedOnce(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it loads a large table")
+	thorough.SkipUnlessFull(t, "it loads a large table")
 	d := newPostgres(t)
 	d.exec("CREATE TABLE products (k int PRIMARY KEY, v text)", fmt.Sprintf("INSERT INTO products SELECT i, repeat('x', 80) FROM generate_series(1, %d) i", largeCommitRows),
 		fmt.Sprintf("CREATE TABLE copied_products (k int PRIMARY KEY CONSTRAINT small CHECK (k < %d), v text, mark text)", largeCommitRows))

@@ -96,7 +96,7 @@ func (f *freezer) listen(t *testing.T, database string) string {
 }
 
 func TestAJobThatReadsFromAFrozenServerObeysSIGTERM(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "the watchdog takes 40 seconds")
+	thorough.SkipUnlessFull(t, "the watchdog takes 40 seconds")
 	d := newPostgres(t)
 	d.exec("CREATE TABLE items (n int PRIMARY KEY)", "INSERT INTO items SELECT generate_series(1, 6000)", "CREATE TABLE sales (n int)", "INSERT INTO sales VALUES (1)")
 	frozen := func(options string) string {

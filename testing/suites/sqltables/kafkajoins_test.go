@@ -15,7 +15,7 @@ import (
 
 // A change of the shop replaces 17,000 pairs of over 1 kB, which is more than a key group keeps in memory.
 func TestALargeChangeOfAJoinOnTheKafkaRunner(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "its join has a large output")
+	thorough.SkipUnlessFull(t, "its join has a large output")
 	const orders = 17_000
 	const query = `SELECT 'all', sum(length(name) * n) FROM (
 		SELECT s.name, count(DISTINCT o.id) AS n FROM t o JOIN shops s ON o.shop = s.shop GROUP BY s.name)`

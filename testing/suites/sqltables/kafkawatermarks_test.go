@@ -35,7 +35,7 @@ func TestAnEventOf2099IsKeptAndReported(t *testing.T) {
 }
 
 func TestIdlePartitionsOfAKilledWorkerHoldTheWatermark(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it waits for the session timeout of a killed worker")
+	thorough.SkipUnlessFull(t, "it waits for the session timeout of a killed worker")
 	t.Parallel()
 	const partitions = 8
 	fake := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "in"), kfake.SeedTopics(1, "out"), kfake.GroupMinSessionTimeout(time.Second))

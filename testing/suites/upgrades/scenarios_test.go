@@ -415,7 +415,7 @@ func TestAReplayIsNotCountedInUserMetrics(t *testing.T) {
 
 // A large table is only sampled if the program is the same, and its corrections take several checkpoints.
 func TestALargeTableIsCorrectedAcrossKills(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it needs a table of more than 100,000 rows")
+	thorough.SkipUnlessFull(t, "it needs a table of more than 100,000 rows")
 	const n = 120_000
 	w := newWorld(t)
 	w.runner.Checkpoints.Memory = 4 << 20

@@ -153,7 +153,7 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 
 // Checkpoints, uploads, restarts and machine losses occur in random order, with an object store that sometimes fails.
 func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
-	thorough.LimitCases(t, 10)
+	thorough.LimitCases(t, 3)
 	rapid.Check(t, func(t *rapid.T) {
 		b, m := newBucket(), newMachine(t)
 		faults := rapid.IntRange(0, 8).Draw(t, "faults")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
@@ -211,7 +212,7 @@ func TestRandomTransactionsEqualTheSource(t *testing.T) {
 
 	for _, s := range scenarios {
 		t.Run(fmt.Sprintf("%+v", s), func(t *testing.T) {
-			for seed := range uint64(300) {
+			for seed := range thorough.Size[uint64](48, 300) {
 				d := &database{scenario: s, random: rand.New(rand.NewPCG(seed, 0)), log: make([][][]record, s.partitions), transaction: snapshotTransaction}
 				for range 1 + seed%12 {
 					d.transact()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/internal/jsondecode"
 )
 
@@ -139,7 +140,7 @@ func checkSubsets(t *testing.T, columns []value.Field, notNull uint8, message []
 
 func TestUnusedColumnsChangeNoErrorAndNoUsedValue(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	const cases = 20_000
+	cases := thorough.Size(4000, 20_000)
 	valid := 0
 	for range cases {
 		columns, message := randomTable(r)

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // history is a changelog with its expected contents. Its writers start snapshots, and some crash before completing
@@ -66,7 +68,7 @@ func read(records []Record, from int, objects map[string]Entry) (RecoveredState,
 }
 
 func TestChangelogRestoresFromAnyOffsetUpToItsLastSnapshot(t *testing.T) {
-	for seed := range uint64(16) {
+	for seed := range thorough.Size[uint64](4, 16) {
 		h := randomHistory(rand.New(rand.NewPCG(seed, 0)))
 		last := slices.Max(append(h.begins, 0))
 		for from := range h.records {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
@@ -172,7 +173,7 @@ func (a *lookupApplication) commit(g *Group, now model.Timestamp) {
 }
 
 func TestABacklogWaitsUntilItsTableHasCaughtUp(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range thorough.Size[uint64](10, 40) {
 		keys, table := &numberLog{size: 5, perRead: 100}, &numberLog{size: 5, perRead: 1}
 		a := startLookups(t, seed, keys, table)
 		for range 4 {

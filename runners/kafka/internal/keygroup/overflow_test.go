@@ -36,7 +36,7 @@ func widePairs(p *model.Pipeline) model.PCollection[model.KV[int, []byte]] {
 }
 
 func TestTheOutputOfALargeChangeWaitsInAFile(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "writes 100 MB")
+	thorough.SkipUnlessFull(t, "writes 100 MB")
 	if testing.Short() {
 		t.Skip("takes a minute under the race detector; enable by omitting -short")
 	}
@@ -118,7 +118,7 @@ func (c *orderCounter) Commit(context.Context, []sink.Committable) error {
 func (c *orderCounter) Abort(context.Context, []sink.Committable) error { return nil }
 
 func TestTheOutputOfALargeChangeForASinkWaitsInAFile(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "writes 100 MB")
+	thorough.SkipUnlessFull(t, "writes 100 MB")
 	if testing.Short() {
 		t.Skip("takes a minute under the race detector; enable by omitting -short")
 	}
@@ -198,6 +198,7 @@ func TestTheOutputOfALargeChangeForASinkWaitsInAFile(t *testing.T) {
 
 // A buffer that cannot be written may move to its file in many transactions. Each must log only its new blocks.
 func TestBlocksThatReturnFromTheFileAreNotLoggedAgain(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	var sp sinkBuffer
 	var logged []byte
 	for transaction, size := range []int{10, maxSinkBufferBytes, 10} {

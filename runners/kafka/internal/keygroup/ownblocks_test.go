@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/transforms"
@@ -107,7 +108,7 @@ func TestElementsWithUnchangedKeysStayInTheirKeyGroup(t *testing.T) {
 }
 
 func TestOwnBlocksKeepTheirOrderDespiteSlowCodeAndRestarts(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range thorough.Size[uint64](15, 60) {
 		c := startNumbererChain(t, seed)
 		c.slowOneIn = 10 << (seed % 5)
 		for range 20 {

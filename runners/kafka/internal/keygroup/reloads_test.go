@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/transforms/reloads"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -129,6 +130,7 @@ func (a *lookupApplication) writtenBytes() (n int) {
 }
 
 func TestALoadWritesOnlyItsChangedRows(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const loads = 10
 	bytesPerLoad := func(isMarked bool) int {
 		a := newReloadingLookups(t, 1, 20_000)

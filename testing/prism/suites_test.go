@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 var all = flag.Bool("all", false, "run all tests that can run on Prism, which takes some minutes")
@@ -23,7 +25,10 @@ func TestRandomPipelines(t *testing.T) {
 
 // TestSuites reruns tests written for the direct runner on Prism.
 func TestSuites(t *testing.T) {
-	suites := []suite{{"./runners/distributed", "-"}, {"./testing/suites/dataflowpaper", "-"}}
+	suites := []suite{{"./testing/suites/dataflowpaper", "-"}}
+	if thorough.Full() {
+		suites = append(suites, suite{"./runners/distributed", "-"})
+	}
 	if *all {
 		suites = append(suites, suite{"./testing/streamtest",
 			// These tests have thousands of steps, which take minutes on Prism. TestRandomPipelines runs a subset.
@@ -50,7 +55,7 @@ func test(t *testing.T, variable string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-count=1", "-overlay=internal/testutil/otherengine/testdata/overlay.json"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-count=1", "-vet=off", "-overlay=internal/testutil/otherengine/testdata/overlay.json"}, args...)...)
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "MILLRACE_TEST_ENGINE="+at, variable)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -6,8 +6,7 @@ go 1.27.0
 // whole programs. They are excluded from ./..., and .ci/run tests them. go run, go install and go test work on each package
 // as usual.
 ignore (
-	./cmd/millrace
-	./cmd/nexmark
+	./cmd
 	./examples/kafkaflights
 	./examples/metering
 	./examples/sensors

@@ -1,5 +1,5 @@
-// Package buckettest tests packages filesink and filesource on in-memory buckets. It is separate because the buckets import
-// cloud SDKs, and go mod tidy downloads the test dependencies of every package that a user imports.
+// Package buckettest tests packages filesink, filesource and remote on in-memory buckets. It is separate because the buckets
+// import cloud SDKs, and go mod tidy downloads the test dependencies of every package that a user imports.
 package buckettest
 
 import (

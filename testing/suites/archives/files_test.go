@@ -114,7 +114,7 @@ func TestOverwriteRemovesEarlierMarkers(t *testing.T) {
 	for _, lines := range [][]int{{4, 4, 4}, {2}} {
 		in := archivejob.NewInput(t, lines...)
 		check(t, run(t, func(p *model.Pipeline) {
-			archivejob.Write(Read(transforms.Create(p, in.Names...)), out, textio.WriteOptions{Overwrite: true})
+			archivejob.Write(archivejob.Read(transforms.Create(p, in.Names...)), out, textio.WriteOptions{Overwrite: true})
 		}))
 		in.CheckComplete(t, out)
 	}
@@ -143,7 +143,7 @@ func TestMistakes(t *testing.T) {
 	}
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Minute}}
 	for want, build := range map[string]func(names){
-		"set AllowNoFiles":      func(c names) { archivejob.Write(Read(c), ".", textio.WriteOptions{}) },
+		"set AllowNoFiles":      func(c names) { archivejob.Write(archivejob.Read(c), ".", textio.WriteOptions{}) },
 		"remove Follow":         func(c names) { textio.ReadAll(c, textio.Options{Follow: &files.Follow{}}) },
 		"window the rows":       func(c names) { archivejob.Read(transforms.Window(c, sessions)) },
 		"known in advance":      func(c names) { write(transforms.Window(c, sessions), "a", daily) },
@@ -173,7 +173,7 @@ func TestAMarkedSinkCanExpectDrops(t *testing.T) {
 		}
 		var p model.Pipeline
 		names := streamtest.NewStream[string](&p).Watermark(archivejob.Minute(3)).Add(archivejob.Minute(3), archivejob.NewInput(t, 1).Names...).End()
-		archivejob.Write(Read(names), t.TempDir(), textio.WriteOptions{}, opts...)
+		archivejob.Write(archivejob.Read(names), t.TempDir(), textio.WriteOptions{}, opts...)
 
 		var log strings.Builder
 		runner := direct.Runner{Parallelism: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}

@@ -29,7 +29,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite testdata/storednames")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files of the selected tests")
 
 type pairs = model.PCollection[model.KV[string, int]]
 

@@ -24,12 +24,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-type (
-	row  = model.KV[int64, int64]
-	rows = model.PCollection[row]
-	// A program adds transforms to a pipeline with a stream and two tables of that stream.
-	program func(stream, a, b rows)
-)
+// A tableProgram adds transforms to a pipeline with a stream and two tables of that stream.
+type tableProgram func(stream, a, b rows)
 
 // upserts is a sink that is never opened.
 type upserts struct {
@@ -48,7 +44,7 @@ type namedUpserts struct{ upserts }
 func (s namedUpserts) SinkName() string { return s.at }
 
 // successor returns the version as it is read from its record, and the changes. The sink at "topic" has no stage.
-func successor(t *testing.T, build program, last *versions.Version, o compat.Options) (*versions.Version, *runners.PlanDiff) {
+func successor(t *testing.T, build tableProgram, last *versions.Version, o compat.Options) (*versions.Version, *runners.PlanDiff) {
 	t.Helper()
 	var p model.Pipeline
 	stream := transforms.Create(&p, row{})
@@ -78,18 +74,18 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 	}
 	sum := func(c rows, opts ...model.Option) rows { return transforms.CombinePerKey(c, transforms.Sum, opts...) }
 	sumOfA := func(_, a, _ rows) { sum(transforms.Reshuffle(a), x) }
-	selects := func(label string) program {
+	selects := func(label string) tableProgram {
 		return func(s, _, _ rows) {
 			transforms.PeriodicImpulse(s.Pipeline(), source.Periodic{Interval: time.Second})
 			sum(rekey(s, model.Revision(plan.SelectionRevision+label)), x)
 		}
 	}
-	calls := func(label string) program {
+	calls := func(label string) tableProgram {
 		return func(s, a, b rows) {
 			selects(label)(transforms.Async(s, transforms.Calls{AtOnce: 1}, func(_ context.Context, r row) (row, error) { return r, nil }), a, b)
 		}
 	}
-	keeps := func(names ...string) program {
+	keeps := func(names ...string) tableProgram {
 		return func(s, _, _ rows) {
 			var cells []state.Cell
 			for _, name := range names {
@@ -98,7 +94,7 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 			transforms.DoKeyed(s, cells, func(context.Context, *transforms.Keyed[int64, int64], transforms.Output[row]) error { return nil }, x)
 		}
 	}
-	writes := func(places ...string) program {
+	writes := func(places ...string) tableProgram {
 		return func(stream, a, _ rows) {
 			for _, at := range places {
 				if at == "stream" {
@@ -111,7 +107,7 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name          string
-		before, after program
+		before, after tableProgram
 		refusal, text string // in the error, and in the diff
 	}{
 		{name: "new aggregation", before: nothing, after: sumOfA, refusal: "existing rows of a"},
@@ -166,7 +162,7 @@ func TestUpgradesOfTablePipelines(t *testing.T) {
 			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			record := func(build program) *versions.Version {
+			record := func(build tableProgram) *versions.Version {
 				v, _ := successor(t, build, nil, compat.Options{})
 				return v
 			}
@@ -208,19 +204,19 @@ func withoutDescription(t *testing.T, v *versions.Version) *versions.Version {
 
 func TestAVersionWithoutADescriptionNeedsTheUnchangedProgramOnce(t *testing.T) {
 	sum := func(c rows, name string) { transforms.CombinePerKey(c, transforms.Sum, model.Name(name)) }
-	sums := func(names ...string) program {
+	sums := func(names ...string) tableProgram {
 		return func(s, _, _ rows) {
 			for _, name := range names {
 				sum(s, name)
 			}
 		}
 	}
-	sumOfSource := func(i int) program {
+	sumOfSource := func(i int) tableProgram {
 		return func(s, _, _ rows) { sum([]rows{s, transforms.Create(s.Pipeline(), row{})}[i], "x") }
 	}
 	writes := func(_, a, _ rows) { transforms.Write(a, upserts{at: "db"}, model.Name("first")) }
 	for name, c := range map[string]struct {
-		before, after program
+		before, after tableProgram
 		reason        string
 	}{
 		"added state":   {sums("y"), sums("y", "x"), "it is new"},
@@ -254,7 +250,7 @@ func TestAVersionWithoutADescriptionNeedsTheUnchangedProgramOnce(t *testing.T) {
 }
 
 func TestAVersionWithoutADescriptionMayLackAHelper(t *testing.T) {
-	writes := func(opts ...model.Option) program {
+	writes := func(opts ...model.Option) tableProgram {
 		return func(_, a, _ rows) {
 			transforms.Write(transforms.Map(a, func(r row) row { return r }, opts...), upserts{at: "db"}, model.Name("out"))
 		}
@@ -284,7 +280,7 @@ func TestMirrorContinuesAVersionWithoutItsHelper(t *testing.T) {
 func ignore(context.Context, model.Element[row]) error { return nil }
 
 func TestSinkWithAnotherNameGetsNoPendingOutput(t *testing.T) {
-	writes := func(to sink.Sink[row]) program {
+	writes := func(to sink.Sink[row]) tableProgram {
 		return func(s, _, _ rows) { transforms.Write(s, to, model.Name("out")) }
 	}
 	current, _ := successor(t, writes(namedUpserts{upserts{at: "billing"}}), nil, compat.Options{})

@@ -1,4 +1,4 @@
-package edits_test
+package versions_test
 
 import (
 	"context"
@@ -163,15 +163,15 @@ CREATE TABLE out (n bigint) WITH (connector = 'topic');
 CREATE TABLE other (n bigint) WITH (connector = 'topic');
 `
 
-// sql returns a program that runs statements after the declarations.
-func sql(statements string, opts ...streamsql.Option) program {
+// sqlScript returns a program that runs statements after the declarations.
+func sqlScript(statements string, opts ...streamsql.Option) program {
 	return func(p *model.Pipeline) {
 		streamsql.Script(p, declarations+statements, append(opts, connectors, streamsql.AllowUnboundedState())...)
 	}
 }
 
 func insert(query string, opts ...streamsql.Option) program {
-	return sql("INSERT INTO out "+query, opts...)
+	return sqlScript("INSERT INTO out "+query, opts...)
 }
 
 func connectors(s *script.Session) {

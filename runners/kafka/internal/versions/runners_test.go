@@ -1,4 +1,4 @@
-package edits_test
+package versions_test
 
 import (
 	"encoding/json"

@@ -1,9 +1,9 @@
 // These are the golden tests of upgrades: what each edit does on each runner. They run no job. They are in this directory
 // because only the Kafka runner's packages can import its record of a version.
-package edits_test
+
+package versions_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -17,8 +17,6 @@ import (
 	"github.com/millrace/millrace/streamsql"
 	"github.com/millrace/millrace/transforms"
 )
-
-var rewrite = flag.Bool("rewrite", false, "rewrite testdata/verdicts and the table in the manual")
 
 // An edit is a pair of programs. The second always has another executable.
 type edit struct {
@@ -119,7 +117,7 @@ var otherEdits = []edit{
 var withFunction = insert("SELECT sum(fee(cents)) FROM a", streamsql.Func("fee", func(cents int64) int64 { return cents }))
 
 func collectsRejected(aggregate string) program {
-	return sql("CREATE TABLE rejected WITH (connector = 'rejected-rows'); SET on_error = 'skip';" +
+	return sqlScript("CREATE TABLE rejected WITH (connector = 'rejected-rows'); SET on_error = 'skip';" +
 		"INSERT INTO out SELECT 1 / " + aggregate + "(cents) FROM t GROUP BY shop; INSERT INTO other SELECT length(input) FROM rejected")
 }
 
@@ -128,7 +126,7 @@ func joinsValues(table, id string) program {
 }
 
 func keyed(connector, columns string) program {
-	return sql("CREATE TABLE k (id bigint PRIMARY KEY" + columns + ") WITH (connector = '" + connector + "'); INSERT INTO out SELECT id FROM k")
+	return sqlScript("CREATE TABLE k (id bigint PRIMARY KEY" + columns + ") WITH (connector = '" + connector + "'); INSERT INTO out SELECT id FROM k")
 }
 
 func TestVerdicts(t *testing.T) {

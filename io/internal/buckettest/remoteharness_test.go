@@ -1,5 +1,3 @@
-// Package buckettest tests package remote on an in-memory bucket. It is separate because the bucket imports cloud SDKs, and
-// go mod tidy downloads the test dependencies of every package that a user imports.
 package buckettest
 
 import (

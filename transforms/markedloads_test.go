@@ -1,4 +1,4 @@
-package reloads_test
+package transforms_test
 
 import (
 	"fmt"

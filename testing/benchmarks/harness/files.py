@@ -8,8 +8,8 @@ from .programs import measure
 
 def run(version, options):
     millrace = version.build("cmd/millrace")
-    with tpch.generate(options.scale) as database:
-        queries = tpch.queries(database)
+    tpch.generate(options.scale).close()
+    queries = tpch.queries()
 
     report.header("query", "CPU-seconds", "DuckDB's", "ratio")
     ratios = []

@@ -1,8 +1,11 @@
 """The tables and queries of TPC-H, and the comparison of their answers."""
 import glob
+import json
 import math
 import re
+import subprocess
 import sys
+import tempfile
 
 from . import duck
 
@@ -18,18 +21,29 @@ KEYS = {
 }
 
 
+def run_generator(script):
+    """Returns the output of a script, as JSON. The extension needs an older DuckDB than the measured one; see ../run."""
+    extension = glob.glob(f"{sys.prefix}/**/tpch.duckdb_extension", recursive=True)[0]
+    command = [f"{sys.prefix}/bin/duckdb", "-init", "/dev/null", "-bail", "-json", "-c", f"LOAD '{extension}'; {script}"]
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
 def generate(scale_factor):
     """Returns a database with the tables, and writes each to a Parquet file."""
-    database = duck.connect()
-    database.load_extension(glob.glob(f"{sys.prefix}/**/tpch.duckdb_extension", recursive=True)[0])
-    database.execute(f"CALL dbgen(sf = {scale_factor})")
+    with tempfile.TemporaryDirectory(dir=".") as generated:
+        run_generator(f"CALL dbgen(sf = {scale_factor}); EXPORT DATABASE '{generated}' (FORMAT parquet)")
+        database = duck.connect()
+        database.execute(f"IMPORT DATABASE '{generated}'")
+
+    # Both systems read files as the measured DuckDB writes them.
     for table in KEYS:
         database.execute(f"COPY {table} TO '{table}.parquet'")
     return database
 
 
-def queries(database):
-    return {f"q{number}": sql.strip().rstrip(";") for number, sql in database.execute("FROM tpch_queries()").fetchall()}
+def queries():
+    rows = json.loads(run_generator("FROM tpch_queries()"))
+    return {f"q{row['query_nr']}": row["query"].strip().rstrip(";") for row in rows}
 
 
 def tables_of(query):

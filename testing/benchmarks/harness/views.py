@@ -29,7 +29,7 @@ def run(version, options):
         sys.exit("views needs a --scale of at least 1, because smaller TPC-H tables can have duplicate keys")
     millrace = version.build("cmd/millrace")
     with tpch.generate(0.02 * options.scale) as reference, postgres.Server(options.port) as server:
-        queries = {name: without_order(query) for name, query in report.selected(tpch.queries(reference), options)}
+        queries = {name: without_order(query) for name, query in report.selected(tpch.queries(), options)}
 
         def phase(name, tick):
             measured = measure_job(millrace, name, options, lambda: committed(f"{name}.tick") == [(tick,)])

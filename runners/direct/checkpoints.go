@@ -124,10 +124,11 @@ func defaultStateMemoryForLimit(limit int64) int64 {
 // checkpointerConfig returns the checkpointer's configuration for pl, with defaults applied.
 func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Config {
 	c := r.Checkpoints
+	simulated, hasSimulatedDisk := host.Driver.(interface{ FS() vfs.FS })
 	switch {
 	case c.fs != nil:
-	case host.Driver != nil:
-		c.fs = host.Driver.FS()
+	case hasSimulatedDisk:
+		c.fs = simulated.FS()
 	default:
 		c.fs = checkpoint.PrivateDisk()
 	}

@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/millrace/millrace/internal/runner/env"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -81,7 +79,6 @@ func (r *stridedReader) TrySplit(fraction float64) (source.Split, bool, error) {
 // roundRobinDriver schedules the tasks round-robin, so that none gets ahead by chance.
 type roundRobinDriver struct{}
 
-func (roundRobinDriver) FS() vfs.FS                                { return nil }
 func (roundRobinDriver) Now() time.Time                            { return time.Unix(0, 0) }
 func (roundRobinDriver) AfterFunc(time.Duration, func()) env.Timer { return time.NewTimer(0) }
 func (roundRobinDriver) Limits() env.Limits {

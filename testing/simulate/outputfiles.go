@@ -26,22 +26,30 @@ type outputFiles struct{ name string }
 
 func (s *outputFiles) dir() string { return outputsDir + "/" + strings.ReplaceAll(s.name, "/", "_") }
 
+// diskOf returns the disk of the simulated process, or nil outside a simulation.
+func diskOf(ctx context.Context) vfs.FS {
+	if d, ok := env.DriverFromContext(ctx).(interface{ FS() vfs.FS }); ok {
+		return d.FS()
+	}
+	return nil
+}
+
 func (s *outputFiles) open(ctx context.Context, shard sink.Shard) (*shardFiles, error) {
-	d := env.DriverFromContext(ctx)
-	if d == nil {
+	fs := diskOf(ctx)
+	if fs == nil {
 		return nil, errors.New("simulate.Output works only in simulate.Run; remove it from other pipelines")
 	}
-	err := d.FS().MkdirAll(s.dir(), 0o755)
+	err := fs.MkdirAll(s.dir(), 0o755)
 	for _, dir := range []string{"/", outputsDir, s.dir()} {
 		if err == nil {
-			err = durable.Sync(d.FS().OpenDir(dir))
+			err = durable.Sync(fs.OpenDir(dir))
 		}
 	}
-	return &shardFiles{sink: s, fs: d.FS(), shard: shard}, err
+	return &shardFiles{sink: s, fs: fs, shard: shard}, err
 }
 
 func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error {
-	fs := env.DriverFromContext(ctx).FS()
+	fs := diskOf(ctx)
 	for _, c := range list {
 		name := s.dir() + "/" + string(c.Data)
 		err := fs.Rename(name+preparedSuffix, name)
@@ -60,7 +68,7 @@ func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error
 }
 
 func (s *outputFiles) abort(ctx context.Context, list []sink.Committable) error {
-	fs := env.DriverFromContext(ctx).FS()
+	fs := diskOf(ctx)
 	for _, c := range list {
 		if err := fs.Remove(s.dir() + "/" + string(c.Data) + preparedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

@@ -10,14 +10,13 @@ package env
 import (
 	"context"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // A Driver controls the scheduling and the time of a simulated job. It is never called concurrently.
+//
+// A driver that also replaces the disk has the method FS() vfs.FS. The interface omits that method, because connectors import
+// this package, and must compile without Pebble.
 type Driver interface {
-	// FS is the file system of the state directories.
-	FS() vfs.FS
 	// Now is the time of the wall clock.
 	Now() time.Time
 	// AfterFunc schedules f to run once d has passed. The driver runs f during a call to Next. Stopping the returned

@@ -25,7 +25,7 @@ var listedPrefix = bytes.Repeat([]byte{0xfe}, 10)
 // abandonedSinkOf returns the sink of n if the job must abort its abandoned output, or else nil.
 func (p transformPayload) abandonedSinkOf(n *model.Node) abandoned.Sink {
 	spec, ok := n.Spec.(interface{ Writes() any })
-	if !ok || p.Job == "" || !p.HasRecords {
+	if !ok || !p.HasRecords {
 		return nil
 	}
 	s, _ := spec.Writes().(abandoned.Sink)

@@ -145,7 +145,7 @@ func (b *committerBundle) finish() error {
 // advanceCommits stores the bundle's committables, and commits or schedules those that are due.
 func (b *committerBundle) advanceCommits() error {
 	defer b.reportQuarantinedRows()
-	if b.isFirstBundle && b.payload.Submission != "" && b.w.unbounded {
+	if b.isFirstBundle && b.w.unbounded {
 		if err := b.checkOwner(); err != nil {
 			return err
 		}

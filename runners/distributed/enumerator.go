@@ -106,7 +106,7 @@ type splitEnumeratorStep struct {
 }
 
 func newSplitEnumeratorStep(w *worker, p transformPayload, id string, outs outputCollections) *splitEnumeratorStep {
-	marks, _ := p.markPlan(w.job)
+	marks := newMarkPlan(w.job)
 	s := &splitEnumeratorStep{w: w, payload: p, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs}
 	s.sendsMarks = marks.sendsMarks(p.Stage)
 	s.isAwaited = s.sendsMarks && marks.isAwaited[p.Stage]

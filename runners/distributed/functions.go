@@ -17,15 +17,12 @@ import (
 // This file detects changed Go functions downstream of tables; see package digests. Each key group of a table checks them
 // when another program opens it, before it processes an element. Package upgrade decides about the findings.
 
-// recordStateID names the bag that has a [tableRecord] or a [jobRecord]. Earlier releases neither write nor read it.
+// recordStateID names the bag that has a [tableRecord] or a [jobRecord].
 const recordStateID = "record"
 
 // A tableRecord is saved with each key group of a table. Its JSON encoding is a stored format.
 type tableRecord struct {
 	digests.Record
-	// LogBytes is the length of the state log. It differs if an earlier release has run the job since, without
-	// updating the digests.
-	LogBytes int `json:"logBytes"`
 	// Unverified names the consumers about which a deployment has warned.
 	Unverified []string `json:"unverified,omitempty"`
 }
@@ -69,9 +66,6 @@ func (b *keyedBundle) restoreDigests(g int, t *keyGroupTask, readSaved savedTask
 		return fmt.Errorf("%v: %s: reading the digests of its rows: %w", head.Site, head.Name, err)
 	}
 	t.savedRecord = encoded
-	if t.record.LogBytes != t.log.restoredBytes {
-		t.record.Record = digests.Record{}
-	}
 
 	var findings []upgrade.Finding
 	if current := b.w.program(); t.record.Program != current {
@@ -96,13 +90,12 @@ func (b *keyedBundle) restoreDigests(g int, t *keyGroupTask, readSaved savedTask
 	return err
 }
 
-// saveDigests adds the rows that a bundle has emitted to the record. The state log must have been saved.
+// saveDigests adds the rows that a bundle has emitted to the record.
 func (b *keyedBundle) saveDigests(g int, t *keyGroupTask, changes []engine.TapChange) {
 	if b.table == nil {
 		return
 	}
 	t.record.Add(b.table, changes)
-	t.record.LogBytes = t.log.bytes
 	encoded, _ := json.Marshal(t.record) // strings and integers always have an encoding
 	if !bytes.Equal(encoded, t.savedRecord) {
 		b.bundle.replaceRecord(b.transformID, g, encoded)

@@ -143,9 +143,10 @@ func TestAWarningNeedsAPossibleEditAndAppearsOnce(t *testing.T) {
 }
 
 func TestStoredRecordsDoNotChange(t *testing.T) {
-	const table = `{"program":"p","readers":[{"name":"Sum","port":1,"schema":2,"sum":"3","keySum":"4"}],"logBytes":5,"unverified":["Sum"]}`
+	const table = `{"program":"p","readers":[{"name":"Sum","port":1,"schema":2,"sum":"3","keySum":"4"}],"unverified":["Sum"]}`
+	earlier := strings.Replace(table, `"unverified"`, `"logBytes":5,"unverified"`, 1)
 	var record tableRecord
-	if err := json.Unmarshal([]byte(table), &record); err != nil {
+	if err := json.Unmarshal([]byte(earlier), &record); err != nil {
 		t.Fatal(err)
 	}
 	encoded, _ := json.Marshal(record)

@@ -38,7 +38,7 @@ type keyedStep struct {
 }
 
 func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
-	marks, job := p.markPlan(w.job)
+	marks, job := withMarkPlan(w.job)
 	k := &keyedStep{w: w, marks: marks, job: job, transformPayload: p, transformID: id, outs: outs, cachedTasks: map[int]*keyGroupTask{}, trackers: map[int]*failingrows.Tracker{}}
 	k.keepsSourceWatermark = needsSourceWatermarks(w.job.Plan.Stages[p.Stage])
 	k.tapTable()

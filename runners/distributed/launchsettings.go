@@ -33,7 +33,7 @@ func (r *Runner) encodedLaunchSettings(p *model.Pipeline) string {
 	return string(text)
 }
 
-// applyLaunchSettings copies the submitter's settings to a launched worker. Earlier releases submit none.
+// applyLaunchSettings copies the submitter's settings to a launched worker. Without them, its arguments apply.
 func (r *Runner) applyLaunchSettings() error {
 	if r.Launch == nil || r.Launch.settings == "" {
 		return nil

@@ -13,7 +13,7 @@ import (
 // a whole job, and a report has no key group, so every key group that ends a bundle stores all losses of its worker. A
 // worker takes over the losses of the key groups that it opens, and reports them like its own.
 
-// lossesStateID names the bag that has the result of Registry.Losses as JSON. Earlier releases neither write nor read it.
+// lossesStateID names the bag that has the result of Registry.Losses as JSON.
 const lossesStateID = "losses"
 
 // A lossCache remembers what the bags of a stage contain, so that a bundle without a new loss makes no state request.
@@ -51,7 +51,7 @@ func (c *lossCache) put(key lossCacheKey, value cachedLosses) {
 // syncLosses merges the losses of a key group with those of the worker. A step calls it after the group's work in a bundle.
 func (r *bundleContext) syncLosses(p *transformPayload, transform string, g int) error {
 	r.warningTransform = transform
-	if !p.StoresLosses {
+	if !p.HasRecords {
 		return nil
 	}
 	key := lossCacheKey{transform, g}

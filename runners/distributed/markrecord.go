@@ -16,8 +16,7 @@ type markRecord struct {
 	Received map[string][]markStatus `json:"received,omitempty"`
 }
 
-// The notes of earlier releases are loadPending followed by the received marks, or only loadFinished. They ignore what follows
-// loadFinished.
+// The notes of earlier releases are loadPending followed by the received marks, or only loadFinished.
 const (
 	loadPending  = "loading"
 	loadFinished = "loaded"

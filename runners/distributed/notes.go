@@ -2,8 +2,8 @@ package distributed
 
 import "github.com/millrace/millrace/internal/runner/fnapi"
 
-// Notes are short strings that a step saves for a key group, in a bag beside its main state. Earlier releases neither
-// write nor read that bag, so a step must accept state without notes.
+// Notes are short strings that a step saves for a key group, in a bag beside its main state. The savepoints of earlier
+// releases lack that bag, so a step must accept state without notes.
 
 const notesStateID = "notes"
 

@@ -32,7 +32,7 @@ type splitReaderCache struct {
 }
 
 func newSplitReaderCache(w *worker, p transformPayload, id string, outs outputCollections) *splitReaderCache {
-	marks, job := p.markPlan(w.job)
+	marks, job := withMarkPlan(w.job)
 	return &splitReaderCache{w: w, marks: marks, job: job, stage: p.Stage, identity: w.sourceIdentityOf(p), transformID: id, outs: outs, idleReaders: map[string]*multiSplitReader{}, watermarkOutputs: sourceWatermarkOutputs(w.job, p.Stage, outs)}
 }
 

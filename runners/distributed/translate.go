@@ -52,21 +52,18 @@ type transformPayload struct {
 	Unsaved bool `json:"unsaved,omitempty"`
 	// Restored is set if the job was submitted with a savepoint.
 	Restored bool `json:"restored,omitempty"`
-	// Submission is a random ID. It is "" if an earlier release has submitted the job, which then has no notes, load marks
-	// or acknowledgements.
+	// Submission is a random ID.
 	Submission string `json:"submission,omitempty"`
 	// Settings is nil unless the workers were started separately.
 	Settings *jobSettings `json:"settings,omitempty"`
-	// HasRecords is set if tables and unbounded sources keep the records that an upgrade needs.
-	HasRecords bool `json:"hasRecords,omitempty"`
-	// StoresLosses is set if the transforms declare the bag of losses.go. Those of an earlier release do not.
-	StoresLosses bool         `json:"storesLosses,omitempty"`
-	Overflow     overflowMode `json:"overflow,omitempty"`
+	// HasRecords is set if tables and unbounded sources keep the records that an upgrade needs, and if losses are stored.
+	HasRecords bool         `json:"hasRecords,omitempty"`
+	Overflow   overflowMode `json:"overflow,omitempty"`
 	// AllowPartial and QuarantineDir are those of the submitting [Runner].
 	AllowPartial  []string `json:"allowPartial,omitempty"`
 	QuarantineDir string   `json:"quarantineDir,omitempty"`
 	// These fields are set only for sinks. Owner identifies the job to the sink, and Every is the interval between
-	// writes. Job is a digest of the job's name, or "" if an earlier release has submitted the job.
+	// writes. Job is a digest of the job's name.
 	Job   string        `json:"job,omitempty"`
 	Owner string        `json:"owner,omitempty"`
 	Every time.Duration `json:"every,omitempty"`
@@ -80,11 +77,8 @@ func (p transformPayload) encode() []byte {
 	return b
 }
 
-// markPlan returns the submitted job's markPlan, which may be nil, and a copy of job whose tasks follow it.
-func (p transformPayload) markPlan(job *blocks.Job) (*markPlan, *blocks.Job) {
-	if p.Submission == "" {
-		return nil, job
-	}
+// withMarkPlan returns the markPlan of job, which may be nil, and a copy of job whose tasks follow it.
+func withMarkPlan(job *blocks.Job) (*markPlan, *blocks.Job) {
 	marks := newMarkPlan(job)
 	tracking := *job
 	tracking.Loads = marks != nil
@@ -129,7 +123,6 @@ func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ti
 	common.Plan = planFingerprint(job)
 	common.Submission = rand.Text()
 	common.HasRecords = common.Flink && hasUnboundedSource(job)
-	common.StoresLosses = common.HasRecords
 	t := &translator{job: job, marks: newMarkPlan(job), unbounded: hasUnboundedSource(job), sinkWriteInterval: every, testStreamTicks: ticks, commonPayload: common, collectionsByStageInput: map[string][]string{}, pipeline: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
@@ -224,7 +217,6 @@ func (t *translator) addParDo(id, urn string, p transformPayload, in string, out
 	p.Submission = t.commonPayload.Submission
 	p.Settings = t.commonPayload.Settings
 	p.HasRecords = t.commonPayload.HasRecords
-	p.StoresLosses = t.commonPayload.StoresLosses
 	p.Overflow = t.commonPayload.Overflow
 	p.AllowPartial = t.commonPayload.AllowPartial
 	p.QuarantineDir = t.commonPayload.QuarantineDir

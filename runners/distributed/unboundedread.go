@@ -36,10 +36,8 @@ func newUnboundedReadStep(w *worker, p transformPayload, id string, outs outputC
 	s := &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), backlogBySplitGroup: map[int]bool{}, unconfirmedBySplitGroup: map[int]*unconfirmedWatermarks{}}
 	s.payload = p
 	s.mustResume.Store(p.Restored)
-	if p.Submission != "" {
-		s.acknowledging = engine.AcknowledgingSourceOf(s.identity.sourceNode.Spec.(engine.SourceSpec))
-		s.acknowledgers = map[int]*acknowledger{}
-	}
+	s.acknowledging = engine.AcknowledgingSourceOf(s.identity.sourceNode.Spec.(engine.SourceSpec))
+	s.acknowledgers = map[int]*acknowledger{}
 	return s
 }
 

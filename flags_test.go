@@ -151,9 +151,8 @@ func TestStateMemoryIsANumberOfBytes(t *testing.T) {
 
 func TestImplausibleStateMemoryIsLogged(t *testing.T) {
 	for want, o := range map[string]Options{
-		"no effect without -state-dir": {StateMemory: 1 << 30},
-		"is its unit missing?":         {StateMemory: 256, StateDir: t.TempDir()},
-		"":                             {StateMemory: 1 << 20, StateDir: t.TempDir()},
+		"is its unit missing?": {StateMemory: 256, StateDir: t.TempDir()},
+		"":                     {StateMemory: 1 << 20, StateDir: t.TempDir()},
 	} {
 		var log strings.Builder
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -165,17 +164,17 @@ func TestImplausibleStateMemoryIsLogged(t *testing.T) {
 	}
 }
 
-func TestAFlagThatNeedsAStateDirectoryIsLoggedWithoutOne(t *testing.T) {
+func TestAFlagThatNeedsAStateDirectoryIsRefusedWithoutOne(t *testing.T) {
 	for _, arg := range []string{
 		"-state-memory=16MB", "-checkpoint-every=1s", "-checkpoint-pause=1s", "-checkpoint-timeout=1m", "-checkpoint-failures=1",
 		"-checkpoint-retain=3", "-allow-dropped-state", "-allow-changed-io", "-quarantine-dir=" + t.TempDir(),
 	} {
 		name, _, _ := strings.Cut(arg, "=")
-		want := name + " has no effect without -state-dir"
-		if got := main_(t, sums, nil, arg); got.code != ExitOK || strings.Count(got.stderr, want) != 1 || strings.Count(got.stderr, `"to do"=`) != 1 {
+		want := name + " needs -state-dir"
+		if got := main_(t, sums, nil, arg); got.code != ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: exit code %d, stderr:\n%s", arg, got.code, got.stderr)
 		}
-		if got := main_(t, sums, nil, arg, "-state-dir", t.TempDir()); got.code != ExitOK || strings.Contains(got.stderr, "no effect") {
+		if got := main_(t, sums, nil, arg, "-state-dir", t.TempDir()); got.code != ExitOK {
 			t.Errorf("%s with -state-dir: exit code %d, stderr:\n%s", arg, got.code, got.stderr)
 		}
 	}
@@ -191,19 +190,81 @@ func TestAStateMemoryWithoutItsUnitIsLogged(t *testing.T) {
 	}
 }
 
-func TestEachEntryPointWarnsOnce(t *testing.T) {
+func TestEachEntryPointRefusesAFlagWithoutEffect(t *testing.T) {
 	for _, server := range []string{"-metrics", "-status"} {
-		if got := main_(t, sums, nil, "-state-memory=16MB", server, "localhost:0"); got.code != ExitOK || strings.Count(got.stderr, "no effect") != 1 {
+		if got := main_(t, sums, nil, "-state-memory=16MB", server, "localhost:0"); got.code != ExitUsage || !strings.Contains(got.stderr, "needs -state-dir") {
 			t.Errorf("%s: exit code %d, stderr:\n%s", server, got.code, got.stderr)
 		}
 	}
 }
 
-func TestProgramDefaultsCauseNoStateDirectoryWarning(t *testing.T) {
+// defaultsForOtherRuns are options that a job on the direct runner without a state directory does not use.
+func defaultsForOtherRuns() Options {
+	o := Options{CheckpointEvery: time.Second, StateMemory: 1 << 30, CommitBeforeUpload: true}
+	o.Engine.Endpoint = "localhost:1"
+	o.Engine.KeyGroups = 8
+	o.Kafka.App = "orders"
+	return o
+}
+
+func TestProgramDefaultsForOtherRunsAreAccepted(t *testing.T) {
 	var stderr bytes.Buffer
-	p := Program{Build: sums, Flags: flag.NewFlagSet("prog", flag.ContinueOnError), Options: Options{CheckpointEvery: time.Second, StateMemory: 1 << 30}}
+	p := Program{Build: sums, Flags: flag.NewFlagSet("prog", flag.ContinueOnError), Options: defaultsForOtherRuns()}
 	if code := p.Run(nil, &stderr, &stderr); code != ExitOK || strings.Contains(stderr.String(), "WARN") {
 		t.Errorf("exit code %d, stderr:\n%s", code, &stderr)
+	}
+}
+
+func TestAFlagOfAnotherRunnerIsRefused(t *testing.T) {
+	for args, want := range map[string]string{
+		"-flink=localhost:1 -endpoint=localhost:1": "-endpoint requires -runner=distributed or -runner=flink",
+		"-work":                "-work requires -runner=distributed",
+		"-jar=job.jar":         "-jar requires -runner=distributed",
+		"-key-groups=4":        "-key-groups requires -runner=kafka or -runner=distributed",
+		"-session-timeout=1s":  "-session-timeout requires -runner=kafka",
+		"-drain":               "use the millrace command",
+		"-commit-after-upload": "needs -checkpoint-storage",
+		"-runner=kafka -brokers=localhost:1 -app=a -workers=process:a": "but the runner is kafka",
+		"-runner=flink -transaction-every=1s":                          "-transaction-every requires -runner=kafka",
+		"-runner=flink -commit-after-upload":                           "-commit-after-upload requires -runner=direct",
+		"-runner=flink -commit-after-upload=false":                     "does not support -commit-after-upload",
+	} {
+		if got := main_(t, sums, nil, strings.Fields(args)...); got.code != ExitUsage || !strings.Contains(got.stderr, want) {
+			t.Errorf("%s: got %+v, want %q", args, got, want)
+		}
+	}
+}
+
+func TestPlanDiffTakesTheFlagsOfAnUpgradeWithoutAStateDirectory(t *testing.T) {
+	dir := t.TempDir()
+	main_(t, sums, nil, "-state-dir", dir)
+	if got := main_(t, sums, nil, "-plan-diff", "-restore", dir, "-allow-dropped-state"); got.code != ExitOK {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestRunChecksTheFlagsOfAddFlags(t *testing.T) {
+	for args, want := range map[string]string{
+		"":                      "",
+		"-app=mine":             "",
+		"-millrace-app=orders":  "-app requires -runner=kafka",
+		"-endpoint=localhost:1": "-endpoint requires -runner=distributed",
+		"-checkpoint-every=2s":  "-checkpoint-every needs -state-dir",
+	} {
+		o := defaultsForOtherRuns()
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		fs.String("app", "", "the program's own flag")
+		o.AddFlags(fs)
+		if err := fs.Parse(strings.Fields(args)); err != nil {
+			t.Fatal(err)
+		}
+
+		var p model.Pipeline
+		transforms.Create(&p, 1)
+		_, err := Run(t.Context(), &p, o)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", args, err, want)
+		}
 	}
 }
 

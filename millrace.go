@@ -70,7 +70,6 @@ type Options struct {
 	CheckpointRetain    int           // 0 means 2
 	CheckpointStorage   string        // URL of an object store for checkpoints
 	CommitBeforeUpload  bool
-	CommitAfterUpload   bool
 	Restore             string // savepoint, state directory or URL to start from
 	Restart             restart.Strategy
 	QuarantineAfter     int // failures after which an element is skipped
@@ -82,7 +81,8 @@ type Options struct {
 	ForbidRebuild       bool
 	AllowPartial        string // comma-separated consumers of tables to exempt from rebuilds
 	EmitPartial         bool   // emit the incomplete first windows of a new aggregation
-	WithholdPartial     bool
+
+	commandLine cli.CommandLine
 }
 
 // A ConstructionError is returned for an invalid pipeline, which is not started.
@@ -114,10 +114,13 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 	return o.backend().Diff(ctx, p)
 }
 
-// AddFlags defines the flags that set o, with the current values of o as defaults. Like package flag, it panics if fs
-// already has a flag with one of these names. Adding a flag could therefore break callers, so the set of flags is
-// frozen. Only [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout and quarantine.
-func (o *Options) AddFlags(fs *flag.FlagSet) { o.commonOptions().AddBasicFlags(fs, o.backend()) }
+// AddFlags defines the flags that set o, with the current values of o as defaults. Call it after you define your own flags:
+// if fs already has one of the names, Millrace's flag gets the prefix "millrace-", as in a [Program].
+//
+// [Run] and [Start] refuse a flag that was set but would have no effect, such as one of another runner.
+func (o *Options) AddFlags(fs *flag.FlagSet) {
+	o.commonOptions().AddFlagsTo(fs, o.backend().AddOptionFlags)
+}
 
 // AddKafkaConnectionFlags defines -brokers and the TLS and SASL flags of a Kafka worker, for tools that manage
 // applications. After fs is parsed, the returned function returns a runner with those settings.
@@ -137,9 +140,9 @@ func (o *Options) commonOptions() cli.Options {
 		StateDir: &o.StateDir, StateMemory: &o.StateMemory, Restore: &o.Restore, Restart: &o.Restart,
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
-		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
+		CheckpointStorage: &o.CheckpointStorage, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild,
-		EmitPartial: &o.EmitPartial, WithholdPartial: &o.WithholdPartial,
+		EmitPartial: &o.EmitPartial, CommandLine: &o.commandLine,
 	}
 }

@@ -41,7 +41,7 @@ type Program struct {
 	// Build constructs the pipeline.
 	Build func(p *model.Pipeline) error
 	// Options holds the default values of the Millrace flags. If Options.Progress is set, it replaces the progress line
-	// in the log. Defaults that the selected runner does not support are ignored.
+	// in the log. Defaults that the selected runner does not support are ignored, but such a flag is an error.
 	Options Options
 	// Then is an optional function that is called after a successful job, for example to print results. If it returns an
 	// error, the program exits with ExitFailed. A job is successful if its input has ended, or if the input is unbounded

@@ -115,7 +115,7 @@ func TestCheckpointFlags(t *testing.T) {
 	want := Options{
 		Runner: "direct", StateDir: "s", CheckpointEvery: 2 * time.Second, CheckpointPause: time.Second, CheckpointTimeout: 3 * time.Minute,
 		CheckpointFailures: 4, CheckpointRetain: 5, Restart: restart.FixedDelay{Attempts: 6, Delay: 7 * time.Second},
-		SourceBatch: 8,
+		SourceBatch: 8, commandLine: o.commandLine,
 	}
 	if !reflect.DeepEqual(o, want) {
 		t.Errorf("the flags set %+v, want %+v", o, want)

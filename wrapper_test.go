@@ -58,7 +58,7 @@ func TestAWrapperHasTheFlagsOfTheWrappedRunner(t *testing.T) {
 		"distributed -state-dir=s":                              "does not support -state-dir",
 		"distributed -app=orders":                               "-app requires -runner=kafka",
 		"kafka -app=orders -quarantine-after=2":                 "app orders, quarantine after 2",
-		"direct -work":                                          "does not support -work",
+		"direct -work":                                          "-work requires -runner=distributed",
 		"direct -checkpoint-retain=5 -state-dir=" + t.TempDir(): "app=retain5",
 	} {
 		if got := main_(t, sums, nil, strings.Fields("-runner=wrapped"+args)...); !strings.Contains(got.stdout+got.stderr, want) {

@@ -70,8 +70,6 @@ type Options struct {
 	CheckpointStorage string
 	// CommitBeforeUpload lets sinks commit output whose checkpoint has not been uploaded. A failover repeats that output.
 	CommitBeforeUpload bool
-	// CommitAfterUpload requires that sinks wait for uploads: it overrides CommitBeforeUpload, and needs CheckpointStorage.
-	CommitAfterUpload bool
 	// Restore is a savepoint, a checkpoint or a state directory to start from. It is copied to StateDir, which must have
 	// no state. It may also be the URL of checkpoint storage, which selects the newest checkpoint there unless it ends in
 	// #NAME or #NUMBER.
@@ -105,8 +103,8 @@ type Options struct {
 	// EmitPartial lets an aggregation that an upgrade adds to an existing stream emit its first windows, which lack the
 	// earlier input. By default they are withheld.
 	EmitPartial bool
-	// WithholdPartial overrides EmitPartial.
-	WithholdPartial bool
+
+	commandLine cli.CommandLine
 }
 
 func (o *Options) commonOptions() cli.Options {
@@ -116,10 +114,10 @@ func (o *Options) commonOptions() cli.Options {
 		StateDir: &o.StateDir, StateMemory: &o.StateMemory, Restore: &o.Restore, Restart: &o.Restart,
 		CheckpointEvery: &o.CheckpointEvery, CheckpointPause: &o.CheckpointPause, CheckpointTimeout: &o.CheckpointTimeout,
 		CheckpointFailures: &o.CheckpointFailures, CheckpointRetain: &o.CheckpointRetain,
-		CheckpointStorage: &o.CheckpointStorage, CommitAfterUpload: &o.CommitAfterUpload, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
+		CheckpointStorage: &o.CheckpointStorage, CommitBeforeUpload: &o.CommitBeforeUpload, QuarantineAfter: &o.QuarantineAfter, QuarantineDir: &o.QuarantineDir,
 		AllowDroppedState: &o.AllowDroppedState, AllowChangedIO: &o.AllowChangedIO, AllowRepeatedOutput: &o.AllowRepeatedOutput, Debug: &o.Debug,
 		Rebuild: &o.Rebuild, AllowPartial: &o.AllowPartial, ForbidRebuild: &o.ForbidRebuild,
-		EmitPartial: &o.EmitPartial, WithholdPartial: &o.WithholdPartial,
+		EmitPartial: &o.EmitPartial, CommandLine: &o.commandLine,
 	}
 }
 
@@ -133,7 +131,7 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, err
 }
 
 // Start starts p and returns its job, through which the caller can read reports, take checkpoints and stop it. Start
-// returns an error only if p is invalid or o.Status cannot be bound. The job's Wait returns all other errors.
+// returns an error only if p or a flag is invalid, or o.Status cannot be bound. The job's Wait returns all other errors.
 func Start(ctx context.Context, p *model.Pipeline, o Options) (runners.Job, error) {
 	return o.commonOptions().Start(ctx, p)
 }
@@ -152,11 +150,11 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 }
 
 // AddFlags defines the flags that set o, with the current values of o as defaults. They are the direct runner's flags
-// of [github.com/millrace/millrace.Options.AddFlags], a frozen subset of the flags of [Program]. Like package flag,
-// AddFlags panics if fs already has a flag with one of these names.
+// of [github.com/millrace/millrace.Options.AddFlags]. Call it after you define your own flags: if fs already has one of
+// the names, Millrace's flag gets the prefix "millrace-".
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	common := o.commonOptions()
-	common.AddBasicFlags(fs, common)
+	common.AddFlagsTo(fs, common.AddFlags)
 }
 
 // Exit codes of Main, as in package millrace.

@@ -19,22 +19,49 @@ import (
 // ConflictingFlagPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
 const ConflictingFlagPrefix = "millrace-"
 
-// basicFlags names the flags of [Options.AddBasicFlags]. It must not grow, because a program that has such a flag would panic.
-var basicFlags = strings.Fields(`runner parallelism source-batch restart restore
-	state-dir state-memory checkpoint-every checkpoint-pause checkpoint-timeout checkpoint-failures checkpoint-retain
-	checkpoint-storage commit-after-upload allow-dropped-state allow-changed-io allow-repeated-output
-	endpoint flink listen workers worker-binary work engine-option token-file key-groups tls-ca tls-cert`)
+// A CommandLine identifies the Millrace flags in a program's flag set. It distinguishes an option that the user has set, which
+// must have an effect, from a default of the program. The zero value has no flags.
+type CommandLine struct {
+	flags *flag.FlagSet
+	// originalNames maps the name of each Millrace flag in flags to its name without ConflictingFlagPrefix.
+	originalNames map[string]string
+}
 
-// AddBasicFlags defines the flags for a program that parses its own command line.
-func (o Options) AddBasicFlags(fs *flag.FlagSet, backend Backend) {
-	all := flag.NewFlagSet("", flag.ContinueOnError)
-	o.addOptionFlags(all)
-	backend.AddFlags(all)
-	all.VisitAll(func(f *flag.Flag) {
-		if slices.Contains(basicFlags, f.Name) {
-			fs.Var(f.Value, f.Name, f.Usage)
+// SetFlags returns the original names of the Millrace flags that have been set.
+func (c CommandLine) SetFlags() map[string]bool {
+	set := map[string]bool{}
+	if c.flags == nil {
+		return set
+	}
+	c.flags.Visit(func(f *flag.Flag) {
+		if name, ok := c.originalNames[f.Name]; ok {
+			set[name] = true
 		}
 	})
+	return set
+}
+
+// A FlagError reports a flag that would have no effect. The pipeline was not started.
+type FlagError struct{ error }
+
+// AddFlagsTo defines the flags that set o, for a program that parses its own command line. The function defines the
+// backend's part of them.
+func (o Options) AddFlagsTo(fs *flag.FlagSet, addBackendFlags func(*flag.FlagSet)) {
+	library := flag.NewFlagSet("", flag.ContinueOnError)
+	o.addOptionFlags(library)
+	o.addStatusAccessFlags(library, false)
+	addBackendFlags(library)
+
+	originalNames := map[string]string{}
+	library.VisitAll(func(f *flag.Flag) {
+		name := f.Name
+		if fs.Lookup(name) != nil {
+			name = ConflictingFlagPrefix + name
+		}
+		fs.Var(f.Value, name, f.Usage)
+		originalNames[name] = f.Name
+	})
+	*o.CommandLine = CommandLine{fs, originalNames}
 }
 
 // addOptionFlags defines the flags that set the fields of o. Their defaults are the current values of those fields.
@@ -63,11 +90,11 @@ func (o Options) addOptionFlags(fs *flag.FlagSet) {
 	})
 	DurationFlag(fs, o.StopTimeout, "stop-timeout", "`duration` after which a graceful stop is aborted; the next start resumes from the last checkpoint (default none)", 0)
 	fs.StringVar(o.CheckpointStorage, "checkpoint-storage", *o.CheckpointStorage, "`URL` of an object store to which checkpoints are uploaded, so that they survive the loss of this machine (default none)")
-	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", setEither(o.CommitAfterUpload, o.CommitBeforeUpload))
+	fs.BoolFunc("commit-after-upload", "commit output only after its checkpoint is uploaded; with =false, a failover duplicates output (default true with -checkpoint-storage)", setOpposite(o.CommitBeforeUpload))
 	listFlag(fs, o.Rebuild, "rebuild", "comma-separated `names` of transforms whose results are computed again from their tables, for changes that are not detected")
 	fs.BoolVar(o.ForbidRebuild, "forbid-rebuild", *o.ForbidRebuild, "refuse to start if results would have to be computed again from tables")
 	listFlag(fs, o.AllowPartial, "allow-partial", "comma-separated `names` of transforms that may start although their results can be wrong, as without a rebuild or with incomplete windows; the refusal of an edit gives the name")
-	fs.BoolFunc("withhold-partial", "withhold the incomplete first windows of an aggregation that is new on an existing stream; with =false, they are emitted (default true)", setEither(o.WithholdPartial, o.EmitPartial))
+	fs.BoolFunc("withhold-partial", "withhold the incomplete first windows of an aggregation that is new on an existing stream; with =false, they are emitted (default true)", setOpposite(o.EmitPartial))
 	CountFlag(fs, o.QuarantineAfter, "quarantine-after", "skip an element, and write it to a file or topic, after this `number` of failures; needs -state-dir or -runner=kafka; Flink needs -quarantine-dir, and skips only rows that a sink rejects (default never)", 0)
 	fs.StringVar(o.QuarantineDir, "quarantine-dir", *o.QuarantineDir, "`directory` for quarantined elements (default set-aside in -state-dir)")
 	fs.StringVar(o.Status, "status", *o.Status, "serve the status page, health checks, metrics and tables at this `address`, such as localhost:8080 (default none)")
@@ -121,13 +148,12 @@ func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path
 	})
 }
 
-// parseFlags parses args into fs, which holds the program's own flags. It returns the names of the Millrace flags that were
-// set.
+// parseFlags parses args into fs, which holds the program's own flags.
 //
 // Before parsing, parseFlags adds to fs only the Millrace flags that appear in args. The usage message of fs therefore
 // lists just the program's flags, and printUsage lists Millrace's flags by topic. The others are added afterwards, so that
 // the program can look them up.
-func parseFlags(fs, library *flag.FlagSet, args []string, backend Backend) (setFlags map[string]bool, err error) {
+func parseFlags(fs, library *flag.FlagSet, args []string, backend Backend) (CommandLine, error) {
 	inArgs := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return flagName(arg) == name })
 	}
@@ -152,20 +178,14 @@ func parseFlags(fs, library *flag.FlagSet, args []string, backend Backend) (setF
 		printUsage(fs, libraryFlags, sectionsOf(backend), runnerFromArgs(args, backend.Role().Runner))
 	}
 	if err := fs.Parse(args); err != nil {
-		return nil, err
+		return CommandLine{}, err
 	}
 	library.VisitAll(func(f *flag.Flag) {
 		if fs.Lookup(f.Name) == nil {
 			fs.Var(f.Value, f.Name, f.Usage)
 		}
 	})
-	setFlags = map[string]bool{}
-	fs.Visit(func(f *flag.Flag) {
-		if originalName, ok := defined[f.Name]; ok {
-			setFlags[originalName] = true
-		}
-	})
-	return setFlags, nil
+	return CommandLine{fs, defined}, nil
 }
 
 // checkReservedFlag rejects a program that defines -plan-diff. The command millrace plan diff passes that flag, and such
@@ -206,12 +226,12 @@ func flagName(arg string) string {
 	return name
 }
 
-// setEither returns the function of a Boolean flag that is true by default, so that its false value needs a field of its own.
-func setEither(ifTrue, ifFalse *bool) func(string) error {
+// setOpposite returns the function of a Boolean flag that is true by default. The field has the opposite meaning, so that its
+// zero value is the default.
+func setOpposite(field *bool) func(string) error {
 	return func(text string) error {
 		value, err := strconv.ParseBool(text)
-		*ifTrue = value
-		*ifFalse = !value
+		*field = !value
 		return err
 	}
 }

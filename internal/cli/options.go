@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -65,9 +66,9 @@ type Options struct {
 	Parallelism, SourceBatch, CheckpointFailures, CheckpointRetain, QuarantineAfter *int
 	ProgressEvery, StopTimeout, CheckpointEvery, CheckpointPause, CheckpointTimeout *time.Duration
 	Status, StateDir, Restore, CheckpointStorage, QuarantineDir                     *string
-	CommitAfterUpload, CommitBeforeUpload                                           *bool
+	CommitBeforeUpload                                                              *bool
 	AllowDroppedState, AllowChangedIO                                               *bool
-	AllowRepeatedOutput, ForbidRebuild, EmitPartial, WithholdPartial                *bool
+	AllowRepeatedOutput, ForbidRebuild, EmitPartial                                 *bool
 	Rebuild, AllowPartial                                                           *string
 
 	Progress     *func(runners.Report)
@@ -77,6 +78,7 @@ type Options struct {
 	Restart      *restart.Strategy
 	StateMemory  *int64
 	Debug        *direct.Debug
+	CommandLine  *CommandLine
 }
 
 // NewOptions returns the default options of the direct runner.
@@ -86,11 +88,11 @@ func NewOptions() Options {
 		ProgressEvery: new(10 * time.Second), StopTimeout: new(time.Duration),
 		CheckpointEvery: new(time.Duration), CheckpointPause: new(time.Duration), CheckpointTimeout: new(time.Duration),
 		Status: new(string), StateDir: new(string), Restore: new(string), CheckpointStorage: new(string), QuarantineDir: new(string),
-		CommitAfterUpload: new(bool), CommitBeforeUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool),
-		EmitPartial: new(bool), WithholdPartial: new(bool),
-		Rebuild: new(string), AllowPartial: new(string),
+		CommitBeforeUpload: new(bool), AllowDroppedState: new(bool), AllowChangedIO: new(bool), AllowRepeatedOutput: new(bool), ForbidRebuild: new(bool),
+		EmitPartial: new(bool),
+		Rebuild:     new(string), AllowPartial: new(string),
 		Progress: new(func(runners.Report)), Logger: new(*slog.Logger), Stop: new(<-chan struct{}), StatusAccess: new(status.Access),
-		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug),
+		Restart: new(restart.Strategy), StateMemory: new(int64), Debug: new(direct.Debug), CommandLine: new(CommandLine),
 	}
 }
 
@@ -109,10 +111,10 @@ func (o Options) Runner() direct.Runner {
 		Checkpoints: direct.Checkpoints{
 			Dir: *o.StateDir, Every: *o.CheckpointEvery, MinPause: *o.CheckpointPause, Timeout: *o.CheckpointTimeout,
 			Tolerate: *o.CheckpointFailures, Retain: *o.CheckpointRetain, Restore: *o.Restore, Memory: *o.StateMemory,
-			Storage: *o.CheckpointStorage, CommitAfterUpload: *o.CommitAfterUpload, CommitBeforeUpload: *o.CommitBeforeUpload,
+			Storage: *o.CheckpointStorage, CommitBeforeUpload: *o.CommitBeforeUpload,
 			AllowDropped: *o.AllowDroppedState, AllowChangedIO: *o.AllowChangedIO, AllowRepeatedOutput: *o.AllowRepeatedOutput,
 			Rebuild: *o.Rebuild, AllowPartial: *o.AllowPartial, ForbidRebuild: *o.ForbidRebuild,
-			EmitPartial: *o.EmitPartial, WithholdPartial: *o.WithholdPartial,
+			EmitPartial: *o.EmitPartial,
 		},
 	}
 }
@@ -133,7 +135,9 @@ func (o Options) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	if err := Validate(p); err != nil {
 		return WaitForJob(nil, err)
 	}
-	o.WarnOfUnusedOptions()
+	if err := o.CheckStateOptions(); err != nil {
+		return WaitForJob(nil, err)
+	}
 	return o.Runner().Run(ctx, p)
 }
 
@@ -143,7 +147,9 @@ func (o Options) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 		return nil, err
 	}
 	return o.StartWithStatusServer(func() (runners.Job, error) {
-		o.WarnOfUnusedOptions()
+		if err := o.CheckStateOptions(); err != nil {
+			return nil, err
+		}
 		return o.Runner().Start(ctx, p), nil
 	})
 }
@@ -186,7 +192,7 @@ func (Options) AddFlags(fs *flag.FlagSet) {
 }
 
 // Configure implements [Backend]. It rejects flags that require another flag that is not set.
-func (o Options) Configure(setFlags map[string]bool, _ []string) error {
+func (o Options) Configure(map[string]bool, []string) error {
 	_, noRestart := (*o.Restart).(restart.None)
 	switch durable := *o.StateDir != ""; {
 	case *o.QuarantineAfter > 0 && !durable:
@@ -195,12 +201,9 @@ func (o Options) Configure(setFlags map[string]bool, _ []string) error {
 		return errors.New("-trace-file needs -trace-key, or -trace to choose the key while the job runs")
 	case *o.CheckpointStorage != "" && !durable:
 		return errors.New("-checkpoint-storage needs -state-dir: checkpoints are written to the state directory before they are uploaded")
-	case *o.CommitAfterUpload && *o.CheckpointStorage == "":
-		return errors.New("-commit-after-upload needs -checkpoint-storage, the URL to upload to")
 	case *o.Restart != nil && !noRestart && !durable:
 		return errors.New("-restart needs -state-dir: without a checkpoint to resume from, the failed attempt's output would be duplicated")
 	}
-	ClearDefaults(o.unusedOptions(), setFlags) // clear defaults, so that an unused option causes a warning only if it was on the command line
 	return nil
 }
 
@@ -233,11 +236,8 @@ func ClearDefaults(settings []Setting, setFlags map[string]bool) {
 	}
 }
 
-// unusedOptions returns the options that the direct runner ignores because there is no state directory.
-func (o Options) unusedOptions() []Setting {
-	if *o.StateDir != "" {
-		return nil
-	}
+// stateSettings returns the options that a job on the direct runner ignores if it has no state directory.
+func (o Options) stateSettings() []Setting {
 	return []Setting{
 		SettingOf("state-memory", o.StateMemory),
 		SettingOf("checkpoint-every", o.CheckpointEvery),
@@ -251,22 +251,29 @@ func (o Options) unusedOptions() []Setting {
 		SettingOf("rebuild", o.Rebuild),
 		SettingOf("forbid-rebuild", o.ForbidRebuild),
 		SettingOf("allow-partial", o.AllowPartial),
-		SettingOf("withhold-partial", o.WithholdPartial),
 		SettingOf("withhold-partial", o.EmitPartial),
 		SettingOf("quarantine-dir", o.QuarantineDir),
 	}
 }
 
-// WarnOfUnusedOptions logs a warning for ignored options. They are not errors, because released versions accept them.
-func (o Options) WarnOfUnusedOptions() {
-	for _, s := range o.unusedOptions() {
-		if s.IsSet {
-			o.logger().Warn("-"+s.Flag+" has no effect without -state-dir: all state stays in memory, and no checkpoint is taken",
-				"to do", "set -state-dir or Options.StateDir, or omit -"+s.Flag)
+// CheckStateOptions returns a [FlagError] for a flag that has no effect on a job of the direct runner, and warns of an
+// implausible budget. It accepts the program's own values, which may be meant for a run with a state directory.
+//
+// It is not part of Configure, because -plan-diff and SQL on files use some of these flags without a state directory.
+func (o Options) CheckStateOptions() error {
+	setFlags := o.CommandLine.SetFlags()
+	if setFlags["commit-after-upload"] && !*o.CommitBeforeUpload && *o.CheckpointStorage == "" {
+		return FlagError{errors.New("-commit-after-upload needs -checkpoint-storage, the URL to upload to")}
+	}
+	for _, s := range o.stateSettings() {
+		if *o.StateDir == "" && s.IsSet && setFlags[s.Flag] {
+			return FlagError{fmt.Errorf("-%s needs -state-dir: without it, all state stays in memory, and no checkpoint is taken; set -state-dir, or omit -%[1]s", s.Flag)}
 		}
 	}
+
 	if bytes := *o.StateMemory; *o.StateDir != "" && bytes > 0 && bytes < 1<<20 {
 		o.logger().Warn("-state-memory is less than 1MB, which makes a job very slow; is its unit missing?", "bytes", bytes,
 			"to do", "give it a unit, as in -state-memory 256MB; a bare number counts bytes, and so does Options.StateMemory")
 	}
+	return nil
 }

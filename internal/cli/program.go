@@ -79,12 +79,14 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		return ExitUsage
 	}
 	ownFlags := flagNames(fs)
-	setFlags, err := parseFlags(fs, library, args, p.Backend)
+	commandLine, err := parseFlags(fs, library, args, p.Backend)
 	if errors.Is(err, flag.ErrHelp) { // with ExitOnError, the flag package would already have exited
 		return ExitOK
 	} else if err != nil {
 		return ExitUsage
 	}
+	*p.Options.CommandLine = commandLine
+	setFlags := commandLine.SetFlags()
 	if protocol.Dir != "" {
 		if p.rehearse = protocol.Dir; !setFlags["log-level"] {
 			p.logLevel = slog.LevelWarn
@@ -218,7 +220,7 @@ func (p *Program) runWithSignalHandling(ctx context.Context, pipeline *model.Pip
 			return ExitOK, nil
 		}
 		return ExitFailed, p.Then(report)
-	case errors.As(err, new(*runners.ConstructionError)), errors.As(err, new(StatusAddressError)):
+	case errors.As(err, new(*runners.ConstructionError)), errors.As(err, new(StatusAddressError)), errors.As(err, new(FlagError)):
 		return ExitUsage, err
 	}
 	if s, ok := signals.firstSignal().(syscall.Signal); ok {

@@ -124,7 +124,7 @@ func runToEnd(ctx context.Context, p *model.Pipeline, program direct.Runner, dir
 			AllowDropped: program.Checkpoints.AllowDropped, AllowChangedIO: program.Checkpoints.AllowChangedIO,
 			Rebuild: program.Checkpoints.Rebuild, ForbidRebuild: program.Checkpoints.ForbidRebuild,
 			AllowPartial: program.Checkpoints.AllowPartial,
-			EmitPartial:  program.Checkpoints.EmitPartial, WithholdPartial: program.Checkpoints.WithholdPartial,
+			EmitPartial:  program.Checkpoints.EmitPartial,
 		},
 	}
 	job := runner.Start(ctx, p)

@@ -227,7 +227,7 @@ func TestASavepointContainsUnreadMessagesAndIDs(t *testing.T) {
 func TestALostMachineLosesOnlyTheMessagesAfterTheLastUploadedCheckpoint(t *testing.T) {
 	s, storage := newService(t), "file:///"+strings.TrimPrefix(filepath.ToSlash(t.TempDir()), "/")
 	s.paused = true
-	j := s.start(direct.Checkpoints{Dir: t.TempDir(), Storage: storage, CommitAfterUpload: true})
+	j := s.start(direct.Checkpoints{Dir: t.TempDir(), Storage: storage})
 	j.send("a b")
 	j.checkpoint()
 	j.send("lost")

@@ -350,7 +350,7 @@ func TestOlderUploadedCheckpointsNeedNoCommit(t *testing.T) {
 	shipped := filepath.Join(t.TempDir(), "shipped")
 	stop, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
-		ended <- run(direct.Checkpoints{Storage: "file://" + filepath.ToSlash(shipped), CommitAfterUpload: true}, stop)
+		ended <- run(direct.Checkpoints{Storage: "file://" + filepath.ToSlash(shipped)}, stop)
 	}()
 	for i := int32(0); ; i++ { // wait until checkpoint 3 is uploaded, so that checkpoint 2 is not the newest
 		if newer, err := filepath.Glob(filepath.Join(shipped, "checkpoints", "*-000000000003")); err != nil || len(newer) > 0 {

@@ -74,8 +74,6 @@ type Checkpoints struct {
 	// CommitBeforeUpload lets sinks commit without waiting for the object store. After a failover, they commit the
 	// results since the last upload again.
 	CommitBeforeUpload bool
-	// CommitAfterUpload requires that sinks wait for uploads: it overrides CommitBeforeUpload, and needs Storage.
-	CommitAfterUpload bool
 	// AllowDropped lets the job start even if data is lost as a result. This covers saved state that matches no transform
 	// name, and sink output that was deleted before it was committed.
 	AllowDropped bool
@@ -104,8 +102,6 @@ type Checkpoints struct {
 	// EmitPartial lets an aggregation that an upgrade adds to an existing stream emit its first windows, which lack the
 	// earlier input. By default they are withheld. The setting is saved with the aggregation.
 	EmitPartial bool
-	// WithholdPartial overrides EmitPartial.
-	WithholdPartial bool
 
 	fs            vfs.FS        // for tests
 	uploadBackoff time.Duration // for tests
@@ -141,10 +137,10 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 	return checkpointer.Config{
 		Dir: c.Dir, Every: positiveOrDefault(c.Every, 10*time.Second), MinPause: c.MinPause, Timeout: positiveOrDefault(c.Timeout, 10*time.Minute),
 		Tolerate: c.Tolerate, Retain: positiveOrDefault(c.Retain, 2), Memory: c.Memory,
-		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.commitsAfterUpload(), AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
+		Restore: c.Restore, Storage: c.Storage, CommitAfterUpload: c.Storage != "" && !c.CommitBeforeUpload, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
 		AllowRepeatedOutput: c.AllowRepeatedOutput,
 		Rebuild:             splitNames(c.Rebuild), AllowPartial: splitNames(c.AllowPartial), ForbidRebuild: c.ForbidRebuild,
-		EmitPartial: c.EmitPartial && !c.WithholdPartial,
+		EmitPartial: c.EmitPartial,
 		FS:          c.fs, UploadBackoff: c.uploadBackoff, IsOffline: r.stopsBeforeReading,
 		Rules: r.newQuarantineRules(), QuarantineDir: r.QuarantineDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, CallWait: positiveOrDefault(r.StopTimeout/2, 5*time.Second), Host: host, Log: log,
@@ -177,8 +173,4 @@ func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff,
 		return nil, err
 	}
 	return checkpointer.Diff(ctx, r.checkpointerConfig(pl, env.Host{}))
-}
-
-func (c Checkpoints) commitsAfterUpload() bool {
-	return c.CommitAfterUpload || c.Storage != "" && !c.CommitBeforeUpload
 }

@@ -249,7 +249,6 @@ func TestRejectedUpload(t *testing.T) {
 	}{
 		{"the prefix holds the checkpoints of another state directory", func(*direct.Checkpoints) {}},
 		{"needs a state directory", func(c *direct.Checkpoints) { c.Dir = "" }},
-		{"needs a checkpoint storage URL", func(c *direct.Checkpoints) { c.Storage, c.CommitAfterUpload = "", true }},
 		{"no driver for this URL scheme", func(c *direct.Checkpoints) { c.Storage = "s3://bucket" }},
 		{"no driver for this URL scheme", func(c *direct.Checkpoints) { c.Restore = "s3://bucket" }},
 		{"no checkpoints found: the prefix is empty", func(c *direct.Checkpoints) { c.Restore = tempDirURL(t) }},

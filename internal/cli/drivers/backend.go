@@ -3,7 +3,6 @@ package drivers
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -89,12 +88,24 @@ func (b Backend) Role() cli.Role {
 
 // AddFlags implements [cli.Backend]. It defines -runner, and the flags of all runners.
 func (b Backend) AddFlags(fs *flag.FlagSet) {
-	*b.options.Name = b.name()
-	usage := "the `runner`, one of " + strings.Join(b.names, ", ") + ": direct is this process, kafka all processes with the same -app, and distributed any portable runner, such as flink or spark (default direct)"
-	fs.Func("runner", usage, b.selectRunner)
+	b.addRunnerFlag(fs)
 	for _, name := range b.names {
 		b.drivers[name].AddFlags(fs)
 	}
+}
+
+// AddOptionFlags is like AddFlags, but omits the flags of jars and of registered runners. Their values are not in the program's
+// options, so they would be lost with this backend.
+func (b Backend) AddOptionFlags(fs *flag.FlagSet) {
+	b.addRunnerFlag(fs)
+	b.drivers[cli.Kafka].AddFlags(fs)
+	b.drivers[cli.Distributed].(*distributedDriver).addEngineFlags(fs)
+}
+
+func (b Backend) addRunnerFlag(fs *flag.FlagSet) {
+	*b.options.Name = b.name()
+	usage := "the `runner`, one of " + strings.Join(b.names, ", ") + ": direct is this process, kafka all processes with the same -app, and distributed any portable runner, such as flink or spark (default direct)"
+	fs.Func("runner", usage, b.selectRunner)
 }
 
 func (b Backend) selectRunner(name string) error {
@@ -113,9 +124,11 @@ func (b Backend) UsageSections() (sections []cli.UsageSection) {
 	for _, name := range b.names {
 		sections = append(sections, b.drivers[name].traits().usage)
 	}
-	sections = append(sections, clusterUsage)
+	return b.withExtendingRunners(append(sections, clusterUsage))
+}
 
-	// A runner also has the flags of the runner that it extends.
+// withExtendingRunners adds to each section the runners that extend one of its runners, because they have its flags too.
+func (b Backend) withExtendingRunners(sections []cli.UsageSection) []cli.UsageSection {
 	for i, section := range sections {
 		for _, name := range b.names {
 			if slices.Contains(section.Runners, b.drivers[name].traits().extends) {
@@ -140,27 +153,16 @@ func (b Backend) Configure(setFlags map[string]bool, args []string) error {
 	if _, err := selected.Open(b.options.settings()); err != nil {
 		return err
 	}
-	if setFlags["local-dir"] && !slices.Contains(clusterUsage.Runners, cmp.Or(selected.traits().extends, b.name())) {
-		return errors.New("-local-dir requires -runner=kafka or -runner=distributed; with the direct runner, set -state-dir")
-	}
-	for _, name := range b.names {
-		if name == b.name() || name == selected.traits().extends {
-			continue
-		}
-		if err := b.drivers[name].rejectFlags(setFlags); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.checkRunnerFlags()
 }
 
-// driverFor returns the selected driver if p is valid.
+// driverFor returns the selected driver if p and the flags are valid. A program that parses its own flags does not call Configure.
 func (b Backend) driverFor(p *model.Pipeline) (driver, error) {
 	d, err := b.lookup(b.name())
 	if err != nil {
 		return nil, err
 	}
-	return d, cli.Validate(p)
+	return d, cmp.Or(cli.Validate(p), b.checkRunnerFlags())
 }
 
 // open returns the selected runner if p and the options are valid.

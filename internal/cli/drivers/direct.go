@@ -33,17 +33,17 @@ func (d *directDriver) traits() traits {
 
 func (d *directDriver) configure(setFlags map[string]bool) error { return d.Configure(setFlags, nil) }
 
-func (*directDriver) rejectFlags(map[string]bool) error { return nil }
-
 func (d *directDriver) explain(p *model.Pipeline) (string, error) { return d.Explain(p) }
 
-// A directRunner warns about the options that have no effect.
+// A directRunner refuses the flags that have no effect.
 type directRunner struct {
 	runners.Runner
 	options cli.Options
 }
 
 func (r directRunner) Submit(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
-	r.options.WarnOfUnusedOptions()
+	if err := r.options.CheckStateOptions(); err != nil {
+		return nil, err
+	}
 	return r.Runner.Submit(ctx, p)
 }

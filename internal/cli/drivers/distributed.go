@@ -52,6 +52,11 @@ type distributedDriver struct {
 
 func (d *distributedDriver) AddFlags(fs *flag.FlagSet) {
 	d.jar.add(fs)
+	d.addEngineFlags(fs)
+}
+
+// addEngineFlags defines the flags that set the program's options.
+func (d *distributedDriver) addEngineFlags(fs *flag.FlagSet) {
 	e, launched := d.Engine, d.isLaunched()
 	fs.Func("engine", "`name` of the engine behind -endpoint, whose capabilities apply: flink, prism or spark (default detected at launch, and flink for -explain)", func(s string) error {
 		declare, ok := engines[s]
@@ -184,24 +189,10 @@ func (d *distributedDriver) storedSchemas(ctx context.Context) (resolved.Record,
 
 func (d *distributedDriver) configure(setFlags map[string]bool) error {
 	cli.ClearDefaults(slices.Concat(d.DebugSettings(), d.directOnlySettings()), setFlags)
-	if setFlags["local-dir"] { // the Kafka driver declares this flag
-		if *d.StateMemory == 0 && d.Engine.StateMemory == 0 {
-			return errors.New("-runner=distributed does not support -local-dir without -state-memory; add a budget, such as -state-memory 256MB")
-		}
-		d.Engine.LocalDir = d.Kafka.LocalDir
+	if setFlags["local-dir"] && *d.StateMemory == 0 && d.Engine.StateMemory == 0 {
+		return errors.New("-runner=distributed does not support -local-dir without -state-memory; add a budget, such as -state-memory 256MB")
 	}
 	return d.jar.check(d.Options, setFlags)
-}
-
-// rejectFlags accepts the flags other than -engine and those of jars, because released versions ignore them on the other runners.
-func (d *distributedDriver) rejectFlags(setFlags map[string]bool) error {
-	if d.jar != (jarFlags{}) {
-		return errors.New("-jar, -flink-version and -beam-jars require -runner=distributed")
-	}
-	if setFlags["engine"] {
-		return errors.New("-engine requires -runner=distributed")
-	}
-	return nil
 }
 
 func (d *distributedDriver) openForWrapper(s runners.Settings) (runners.Runner, error) {

@@ -63,8 +63,6 @@ type driver interface {
 	traits() traits
 	// configure clears the program's defaults that the runner does not support, and checks the command line.
 	configure(setFlags map[string]bool) error
-	// rejectFlags is called if another runner is selected. It returns an error if a flag needs this runner.
-	rejectFlags(setFlags map[string]bool) error
 	// explain is the runner's Explain, without the checks of options that only a job needs.
 	explain(*model.Pipeline) (string, error)
 }
@@ -89,7 +87,7 @@ func (o Options) directOnlySettings() []cli.Setting {
 	return []cli.Setting{
 		cli.SettingOf("state-dir", o.StateDir),
 		cli.SettingOf("checkpoint-storage", o.CheckpointStorage),
-		cli.SettingOf("commit-after-upload", o.CommitAfterUpload),
+		cli.SettingOf("commit-after-upload", o.CommitBeforeUpload),
 		cli.SettingOf("checkpoint-failures", o.CheckpointFailures),
 		cli.SettingOf("checkpoint-retain", o.CheckpointRetain),
 		cli.SettingOf("restart", o.Restart),
@@ -97,7 +95,6 @@ func (o Options) directOnlySettings() []cli.Setting {
 		cli.SettingOf("allow-repeated-output", o.AllowRepeatedOutput),
 		cli.SettingOf("rebuild", o.Rebuild),
 		cli.SettingOf("allow-partial", o.AllowPartial),
-		cli.SettingOf("withhold-partial", o.WithholdPartial),
 		cli.SettingOf("withhold-partial", o.EmitPartial),
 		cli.SettingOf("source-batch", o.SourceBatch),
 		cli.SettingOf("state-memory", o.StateMemory),

@@ -17,8 +17,6 @@ type engineDriver struct {
 
 func (*engineDriver) AddFlags(*flag.FlagSet) {}
 
-func (*engineDriver) rejectFlags(map[string]bool) error { return nil }
-
 func (d *engineDriver) traits() traits {
 	t := d.distributedDriver.traits()
 	t.usage = cli.UsageSection{}

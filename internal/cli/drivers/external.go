@@ -79,15 +79,6 @@ func (d *externalDriver) configure(setFlags map[string]bool) error {
 	return nil
 }
 
-func (d *externalDriver) rejectFlags(setFlags map[string]bool) error {
-	for _, name := range d.flagNames() {
-		if setFlags[name] && !d.isLaunched() { // a launched worker has the flags of the runner that submitted its job
-			return fmt.Errorf("-%s requires -runner=%s", name, d.name)
-		}
-	}
-	return nil
-}
-
 func (d *externalDriver) explain(p *model.Pipeline) (string, error) {
 	return d.openAndExplain(d, p)
 }

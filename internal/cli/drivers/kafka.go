@@ -40,7 +40,11 @@ func (d *kafkaDriver) AddFlags(fs *flag.FlagSet) {
 	cli.DurationFlag(fs, &k.TransactionEvery, "transaction-every", "`interval` between two transactions (default 500ms)", time.Millisecond)
 	cli.DurationFlag(fs, &k.SessionTimeout, "session-timeout", "`duration` after which other workers take over from an unresponsive one (default 6s)", 100*time.Millisecond)
 	cli.DurationFlag(fs, &k.StartupTimeout, "startup-timeout", "`duration` for which a starting worker waits for an unreachable or slow cluster (default 1m)", time.Millisecond)
-	fs.StringVar(&k.LocalDir, "local-dir", k.LocalDir, "`directory` on each worker to which state beyond -state-memory spills; on Kafka, it also lets a restart read only the changelog's tail (default none)")
+	fs.Func("local-dir", "`directory` on each worker to which state beyond -state-memory spills; on Kafka, it also lets a restart read only the changelog's tail (default none)", func(dir string) error {
+		k.LocalDir = dir
+		d.Engine.LocalDir = dir
+		return nil
+	})
 	cli.CountFlag(fs, &k.Standbys, "standby", "`number` of standby replicas of each key group; needs -local-dir (default none)", 0)
 	fs.StringVar(&k.SaveTo, "save-to", k.SaveTo, "once all other workers have stopped, write a savepoint to this new state `directory`, and exit")
 	fs.BoolVar(&k.Drain, "drain", k.Drain, "once all other workers have stopped, read the input that exists, then end it permanently, so that all windows fire")
@@ -95,20 +99,6 @@ func (d *kafkaDriver) configure(setFlags map[string]bool) error {
 }
 
 func (d *kafkaDriver) explain(p *model.Pipeline) (string, error) { return d.kafkaRunner().Explain(p) }
-
-func (*kafkaDriver) rejectFlags(setFlags map[string]bool) error {
-	for _, name := range []string{"app", "brokers"} {
-		if setFlags[name] {
-			return fmt.Errorf("-%s requires -runner=kafka; with another runner, each process would do all the work instead of sharing it", name)
-		}
-	}
-	for _, name := range []string{"drain", "save-to", "skip-backlog", "standby"} {
-		if setFlags[name] {
-			return fmt.Errorf("-%s requires -runner=kafka; with the direct runner, set -state-dir and use the millrace command to take a savepoint or drain the job", name)
-		}
-	}
-	return nil
-}
 
 // unsupportedKafkaOptions returns the options that do not apply to the Kafka runner. If the command line selects that
 // runner, the program's default values for these options are cleared.

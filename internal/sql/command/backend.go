@@ -33,7 +33,7 @@ func (b backend) withAbort(ctx context.Context) context.Context {
 // runnerOptions returns the options for the runner, which is unaware of batches and of the memory of their operators.
 func (b backend) runnerOptions() cli.Options {
 	options := b.Options
-	if b.execution.spills { // the runner would warn that the flag has no effect
+	if b.execution.spills { // the runner would refuse the flag without a state directory
 		options.StateMemory = new(int64)
 	}
 	if show := *options.Progress; show != nil {

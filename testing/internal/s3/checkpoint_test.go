@@ -28,8 +28,8 @@ func (p bucketDir) runOnNewMachine(t *testing.T, address string, restore bool, t
 	textio.Write(distinct, storeURL(address, p.dir+"/out/lines"), textio.WriteOptions{}, model.Name("Out"))
 	o := millrace.Options{
 		StateDir: t.TempDir(), CheckpointEvery: 200 * time.Millisecond, Parallelism: 2,
-		CheckpointStorage: storeURL(address, p.dir+"/checkpoints"), CommitAfterUpload: true,
-		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		CheckpointStorage: storeURL(address, p.dir+"/checkpoints"),
+		Logger:            slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
 	if restore {
 		o.Restore = o.CheckpointStorage

@@ -562,7 +562,7 @@ func TestCorrectionsAreCommittedOnceFromCheckpointStorage(t *testing.T) {
 		w := newWorld(t)
 		w.add("orders", 1, 10, 2, 20)
 		c := &w.runner.Checkpoints
-		c.Storage, c.CommitAfterUpload = "file://"+t.TempDir(), true
+		c.Storage = "file://" + t.TempDir()
 		version := func(factor int64) func(*model.Pipeline) {
 			return func(p *model.Pipeline) { w.count(total(scaled(w.table(p, "orders"), factor), "sum"), "sums") }
 		}

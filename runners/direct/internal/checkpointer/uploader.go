@@ -64,8 +64,6 @@ type queuedUpload struct {
 // openUploader opens the checkpoint storage, or returns nil if none is configured.
 func openUploader(ctx context.Context, c Config) (*uploader, error) {
 	switch {
-	case c.Storage == "" && c.CommitAfterUpload:
-		return nil, errors.New("direct: committing after upload needs a checkpoint storage URL (-checkpoint-storage, or millrace.Options.CheckpointStorage)")
 	case c.Storage == "":
 		return nil, nil
 	case c.Dir == "":

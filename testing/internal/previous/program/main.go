@@ -85,7 +85,6 @@ func main() {
 	var s spec
 	var options local.Options
 	flags := flag.NewFlagSet(kind, flag.ExitOnError)
-	options.AddFlags(flags)
 	flags.StringVar(&s.operator, "operator", "", "the aggregation or join")
 	flags.StringVar(&s.windows, "windows", "", "the kind of windows")
 	flags.StringVar(&s.trigger, "trigger", "", "the kind of trigger")
@@ -93,6 +92,7 @@ func main() {
 	flags.Int64Var(&s.rows, "rows", 0, "the number of rows")
 	flags.Int64Var(&s.groups, "groups", 1, "the number of groups")
 	flags.BoolVar(&s.isSkewed, "skewed", false, "put half of the rows in one group")
+	options.AddFlags(flags)
 	flags.Parse(args)
 
 	p := new(model.Pipeline)

@@ -19,8 +19,6 @@ func TestTheManualListsAllFlags(t *testing.T) {
 			title, flags, ok := strings.Cut(section, ":\n")
 			if ok && flags != "" && !slices.Contains(seen, title) && !strings.Contains(title, "described by") {
 				seen = append(seen, title)
-				flags = strings.Replace(flags, "one of batch, ", "one of ", 1) // another test registers this runner
-				flags = strings.Replace(flags, ", wrappeddirect, wrappeddistributed, wrappedkafka", "", 1)
 				page += "\n## " + strings.Replace(title, "Usage of prog", "Runner", 1) + "\n\n| flag | meaning |\n|---|---|\n" + flagRows(flags)
 			}
 		}

@@ -1,4 +1,4 @@
-package millrace
+package programs
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/internal/testutil/fnengine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -24,10 +25,10 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 		name, args, says string
 		code             int
 	}{
-		{"as a worker", "-count=3 -runner=distributed -endpoint=localhost:1 -workers=docker:numbers", "with an invalid plan payload", ExitOK},
-		{"submitted by a registered runner", "-count=3 -runner=batch -batch-app=weekly", "with an invalid plan payload", ExitOK},
-		{"worker version lacks a flag", "-many=3", "not defined: -many", ExitUsage},
-		{"pipeline construction fails", "-count=0", "need -count", ExitUsage},
+		{"as a worker", "-count=3 -runner=distributed -endpoint=localhost:1 -workers=docker:numbers", "with an invalid plan payload", millrace.ExitOK},
+		{"submitted by a registered runner", "-count=3 -runner=batch -batch-app=weekly", "with an invalid plan payload", millrace.ExitOK},
+		{"worker version lacks a flag", "-many=3", "not defined: -many", millrace.ExitUsage},
+		{"pipeline construction fails", "-count=0", "need -count", millrace.ExitUsage},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			engine := fnengine.New()
@@ -65,10 +66,10 @@ func TestProgramStartedByPortableRunner(t *testing.T) {
 
 // programWithCountFlag returns a program that defines its own flag. The test fails if the program's Then function is called in a
 // worker.
-func programWithCountFlag(t *testing.T) Program {
+func programWithCountFlag(t *testing.T) millrace.Program {
 	fs := flag.NewFlagSet("numbers", flag.ExitOnError)
 	count := fs.Int("count", 0, "how many numbers")
-	return Program{
+	return millrace.Program{
 		Flags: fs,
 		Build: func(p *model.Pipeline) error {
 			if *count == 0 {

@@ -1,4 +1,4 @@
-package millrace
+package programs
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -56,29 +57,29 @@ func TestFlagsOfARegisteredRunner(t *testing.T) {
 		code int
 		want string
 	}{
-		{"-runner=batch -batch-app=weekly -parallelism=3", ExitOK, "app=weekly parallelism=3"},
-		{"-runner=batch", ExitOK, "msg=progress"},
-		{"-runner=batch -status=127.0.0.1:0", ExitOK, "the status page is being served"},
-		{"-runner=batch -explain", ExitOK, "stage 0"},
-		{"-runner=batch -h", ExitOK, "Runner batch:\n  -batch-app name\n"},
-		{"-h", ExitOK, "(described by -runner=batch -h):\n  -batch-app\n"},
-		{"-runner=batch -batch-app=", ExitUsage, "-runner=batch: the batch needs a name"},
-		{"-runner=batch -state-dir=s -sample", ExitUsage, "does not support -state-dir or -sample"},
-		{"-runner=batch -tls-ca=system", ExitUsage, "does not support -tls-ca"},
-		{"-batch-app=weekly", ExitUsage, "-batch-app requires -runner=batch"},
-		{"-runner=other", ExitUsage, "allowed: batch, direct, distributed, flink, kafka"},
-		{"-runner=flink -explain -allow-partial=Sum", ExitOK, "stage 0"},
-		{"-runner=flink -explain -state-memory=256MB -local-dir=cache", ExitOK, "stage 0"},
-		{"-runner=flink -work -state-memory=256MB", ExitFailed, "set one (-local-dir"},
-		{"-runner=flink -local-dir=cache", ExitUsage, "add a budget"},
-		{"-local-dir=cache", ExitUsage, "requires -runner=kafka or -runner=distributed"},
-		{"-runner=flink -jar=job.jar", ExitFailed, "-workers"},
-		{"-runner=flink -h", ExitOK, "  -endpoint address\n"},
-		{"-runner=spark -engine=spark", ExitFailed, "set -endpoint"},
-		{"-runner=spark -engine=flink", ExitUsage, "omit -engine"},
-		{"-engine=spark", ExitUsage, "-engine requires -runner=distributed"},
+		{"-runner=batch -batch-app=weekly -parallelism=3", millrace.ExitOK, "app=weekly parallelism=3"},
+		{"-runner=batch", millrace.ExitOK, "msg=progress"},
+		{"-runner=batch -status=127.0.0.1:0", millrace.ExitOK, "the status page is being served"},
+		{"-runner=batch -explain", millrace.ExitOK, "stage 0"},
+		{"-runner=batch -h", millrace.ExitOK, "Runner batch:\n  -batch-app name\n"},
+		{"-h", millrace.ExitOK, "(described by -runner=batch -h):\n  -batch-app\n"},
+		{"-runner=batch -batch-app=", millrace.ExitUsage, "-runner=batch: the batch needs a name"},
+		{"-runner=batch -state-dir=s -sample", millrace.ExitUsage, "does not support -state-dir or -sample"},
+		{"-runner=batch -tls-ca=system", millrace.ExitUsage, "does not support -tls-ca"},
+		{"-batch-app=weekly", millrace.ExitUsage, "-batch-app requires -runner=batch"},
+		{"-runner=other", millrace.ExitUsage, "allowed: batch, direct, distributed, flink, kafka"},
+		{"-runner=flink -explain -allow-partial=Sum", millrace.ExitOK, "stage 0"},
+		{"-runner=flink -explain -state-memory=256MB -local-dir=cache", millrace.ExitOK, "stage 0"},
+		{"-runner=flink -work -state-memory=256MB", millrace.ExitFailed, "set one (-local-dir"},
+		{"-runner=flink -local-dir=cache", millrace.ExitUsage, "add a budget"},
+		{"-local-dir=cache", millrace.ExitUsage, "requires -runner=kafka or -runner=distributed"},
+		{"-runner=flink -jar=job.jar", millrace.ExitFailed, "-workers"},
+		{"-runner=flink -h", millrace.ExitOK, "  -endpoint address\n"},
+		{"-runner=spark -engine=spark", millrace.ExitFailed, "set -endpoint"},
+		{"-runner=spark -engine=flink", millrace.ExitUsage, "omit -engine"},
+		{"-engine=spark", millrace.ExitUsage, "-engine requires -runner=distributed"},
 	} {
-		if got := main_(t, sums, nil, strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {
+		if got := runProgram(sums, strings.Fields(c.args)...); got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.want) {
 			t.Errorf("%s: got %+v, want the exit code %d and %q", c.args, got, c.code, c.want)
 		}
 	}
@@ -88,7 +89,7 @@ func TestOptionsSelectARegisteredRunner(t *testing.T) {
 	var log strings.Builder
 	var p model.Pipeline
 	transforms.Create(&p, 1)
-	_, err := Run(t.Context(), &p, Options{Runner: "batch", Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	_, err := millrace.Run(t.Context(), &p, millrace.Options{Runner: "batch", Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil || !strings.Contains(log.String(), "app=nightly") {
 		t.Errorf("got the error %v and the log %s", err, &log)
 	}
@@ -102,8 +103,8 @@ func TestUnboundedInputIsRefusedBeforeLaunch(t *testing.T) {
 	}
 	for args, runner := range map[string]string{"-runner=batch": "the batch runner", "-runner=distributed -engine=spark": "Spark", "-runner=spark": "Spark"} {
 		for _, explain := range []string{"", " -explain"} {
-			got := main_(t, build, nil, strings.Fields(args+explain)...)
-			if want := line + ": Read: " + runner + " runs only bounded pipelines"; got.code == ExitOK || !strings.HasPrefix(got.stderr, want) {
+			got := runProgram(build, strings.Fields(args+explain)...)
+			if want := line + ": Read: " + runner + " runs only bounded pipelines"; got.code == millrace.ExitOK || !strings.HasPrefix(got.stderr, want) {
 				t.Errorf("%s: got %+v, want %q", args+explain, got, want)
 			}
 		}

@@ -1,4 +1,4 @@
-package millrace
+package programs
 
 import (
 	"context"
@@ -61,7 +61,7 @@ func TestAWrapperHasTheFlagsOfTheWrappedRunner(t *testing.T) {
 		"direct -work":                                          "-work requires -runner=distributed",
 		"direct -checkpoint-retain=5 -state-dir=" + t.TempDir(): "app=retain5",
 	} {
-		if got := main_(t, sums, nil, strings.Fields("-runner=wrapped"+args)...); !strings.Contains(got.stdout+got.stderr, want) {
+		if got := runProgram(sums, strings.Fields("-runner=wrapped"+args)...); !strings.Contains(got.stdout+got.stderr, want) {
 			t.Errorf("%s: got %+v, want %q", args, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package millrace
+package programs
 
 import (
 	"flag"
@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
@@ -62,7 +63,7 @@ func TestOAuthAndIAMByFlag(t *testing.T) {
 			if err := os.WriteFile(path, []byte(c.mechanism+"\n"+c.settings), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			for want, code := range map[string]int{c.want: ExitOK, "other credentials": ExitFailed} {
+			for want, code := range map[string]int{c.want: millrace.ExitOK, "other credentials": millrace.ExitFailed} {
 				cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out"))
 				defer cluster.Close()
 				mockSASL(cluster, c.mechanism, want)
@@ -78,7 +79,7 @@ func TestOAuthAndIAMByFlag(t *testing.T) {
 					return nil
 				}
 				for _, args := range [][]string{{"-runner=kafka", "-brokers", cluster.ListenAddrs()[0], "-app=a", "-key-groups=1", "-sasl-file", path}, nil} {
-					if got := main_(t, build, nil, args...); got.code != code || code != ExitOK && !strings.Contains(got.stderr, "credentials were rejected") {
+					if got := runProgram(build, args...); got.code != code || code != millrace.ExitOK && !strings.Contains(got.stderr, "credentials were rejected") {
 						t.Errorf("%v: exit code %d, want %d:\n%s", args, got.code, code, got.stderr)
 					}
 				}

@@ -241,7 +241,7 @@ func (s *Sink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], e
 	if len(s.Files.levels) > 0 {
 		return &keyPartitionedWriter[T]{partitioner: newKeyPartitioner(files), keys: s.keys, encoder: s.encoder()}, nil
 	}
-	w := &writer[T]{shardSet: files}
+	w := &writer[T]{shards: files}
 	for range files.shardWriters {
 		w.encoders = append(w.encoders, s.encoder())
 	}

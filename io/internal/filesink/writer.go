@@ -14,20 +14,23 @@ const bufferBytes = 64 << 10
 
 // A writer is the [sink.Writer] that encodes elements and writes them to its shards' files.
 type writer[T any] struct {
-	shardSet
+	shards   shardSet     // not embedded, because Go would compile each of its methods for each element type
 	encoders []Encoder[T] // one per shard
 }
 
 func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
-	f, i := w.nextShard(m.Pane.Retraction)
-	if w.err != nil {
-		return w.err
+	f, i := w.shards.nextShard(m.Pane.Retraction)
+	if w.shards.err != nil {
+		return w.shards.err
 	}
 	if f.buf, err = w.encoders[i](f.buf, v); err != nil || len(f.buf) >= f.flushThreshold {
-		return w.flush(ctx, f, err)
+		return w.shards.flush(ctx, f, err)
 	}
 	return nil
 }
+
+func (w *writer[T]) Prepare(ctx context.Context) ([]byte, error) { return w.shards.Prepare(ctx) }
+func (w *writer[T]) Close() error                                { return w.shards.Close() }
 
 // A shardSet distributes a writer's rows round-robin over the writer's shards. In changelog output, all rows go to the
 // first shard, so that the changes to each row stay in order within one file.

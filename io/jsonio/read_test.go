@@ -297,7 +297,7 @@ func TestAFollowedFileIsReadAsItGrows(t *testing.T) {
 			defer r.Close()
 			for range 3 {
 				now = now.Add(2 * time.Second)
-				r.(source.Clocked).AdvanceProcessingTime(now)
+				readtest.MustAs[source.Clocked](r).AdvanceProcessingTime(now)
 				if _, err := r.Read(t.Context(), 99, func(v *item, _ model.Timestamp) { got = append(got, *v) }); err != nil {
 					t.Fatal(err)
 				}

@@ -124,7 +124,7 @@ func TestFollowingATableFails(t *testing.T) {
 	r, err := src.Open(t.Context(), splits[0])
 	must(t, err)
 	defer r.Close()
-	r.(interface{ AdvanceProcessingTime(model.Timestamp) }).AdvanceProcessingTime(model.TimestampOf(hour(0)))
+	readtest.MustAs[interface{ AdvanceProcessingTime(model.Timestamp) }](r).AdvanceProcessingTime(model.TimestampOf(hour(0)))
 	_, err = r.Read(t.Context(), 1, func(*event, model.Timestamp) {})
 	wantErrorContaining(t, err, "Delta Lake")
 }

@@ -239,7 +239,7 @@ func TestFilesMayMoveAndMustNotChange(t *testing.T) {
 
 	put(t, dir, "new/a.parquet", content(t, path))
 	moved := parquetio.Source(dir+"/new/*", options{})
-	split, err := moved.(source.Movable).Moved(r.Position())
+	split, err := readtest.MustAs[source.Movable](moved).Moved(r.Position())
 	must(t, err)
 	wantEqual(t, readRemainingRows(t, moved, split), hours(2, 12))
 
@@ -277,7 +277,7 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 		for status := (source.Status{}); status.ResumeAfter == 0; {
 			r, err := src.Open(ctx, splits[0])
 			must(t, err)
-			r.(source.Clocked).AdvanceProcessingTime(model.TimestampOf(now))
+			readtest.MustAs[source.Clocked](r).AdvanceProcessingTime(model.TimestampOf(now))
 			watermark := r.Watermark()
 			status, err = r.Read(ctx, 2, func(e *event, at model.Timestamp) {
 				if got = append(got, *e); at != model.TimestampOf(e.At) || at < watermark {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	fileoptions "github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -37,7 +38,7 @@ func TestAGaugeCountsSuspendedFiles(t *testing.T) {
 		}
 		for range 5 {
 			now = now.Add(time.Minute)
-			r.(source.Clocked).AdvanceProcessingTime(now)
+			readtest.MustAs[source.Clocked](r).AdvanceProcessingTime(now)
 			if _, err := r.Read(t.Context(), 10, func(*string, model.Timestamp) {}); err != nil {
 				t.Fatal(err)
 			}

@@ -9,6 +9,7 @@ import (
 	"gocloud.dev/blob/memblob"
 
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -46,7 +47,7 @@ func TestFollowedObjectsAreReadOnceAndOnTime(t *testing.T) {
 		var got []string
 		for i := 0; i < 5 && err == nil; i++ {
 			now = now.Add(time.Hour)
-			r.(source.Clocked).AdvanceProcessingTime(now)
+			readtest.MustAs[source.Clocked](r).AdvanceProcessingTime(now)
 			watermark := r.Watermark()
 			_, err = r.Read(t.Context(), 100, func(line *string, at model.Timestamp) {
 				got = append(got, *line)

@@ -1,6 +1,7 @@
 package filesource
 
 import (
+	"context"
 	"slices"
 
 	"github.com/millrace/millrace/model"
@@ -17,11 +18,14 @@ type backlogState struct {
 	sizeKnown bool            // every tracked file's backlogEnd is set
 }
 
-func (f *fileFollower) markBacklog() {
+// MarkBacklog implements [source.Backlogged].
+func (f *fileFollower) MarkBacklog(context.Context) error {
 	f.backlog, f.nextScan = backlogState{markedAt: f.now.Add(-f.processingTimeOffset)}, model.MinTimestamp
+	return nil
 }
 
-func (f *fileFollower) isBacklogRead() bool {
+// BacklogRead implements [source.Backlogged].
+func (f *fileFollower) BacklogRead() bool {
 	if !f.backlog.sizeKnown {
 		if f.nextScan == model.MinTimestamp || f.earliestUnclassifiedProgress.wallTime < f.backlog.markedAt {
 			return false

@@ -2,7 +2,6 @@ package filesource
 
 import (
 	"cmp"
-	"context"
 
 	"github.com/millrace/millrace/model"
 )
@@ -21,19 +20,6 @@ const (
 	// MaxBatchBytes is the input size at which a batch ends, so that long records are not all in memory at once.
 	MaxBatchBytes = 256 << 10
 )
-
-// openDecoders returns the Decoder and the BatchDecoder of a split.
-func openDecoders[T any](ctx context.Context, s *Source[T], in *Input) (Decoder[T], BatchDecoder[T], error) {
-	decode, fill, err := s.decoders(ctx, in)
-	switch {
-	case err != nil:
-	case fill == nil:
-		fill = batchDecoderOf(in, decode)
-	default:
-		decode = decoderOf(fill)
-	}
-	return decode, fill, err
-}
 
 //go:noinline
 func batchDecoderOf[T any](in *Input, decode Decoder[T]) BatchDecoder[T] {

@@ -28,4 +28,7 @@
 // line that may be incomplete (unterminated.go). A rewritten file is not read again (edited.go, digest.go). The store
 // interface (store.go) lists and opens files. To keep checkpoints small, many unstarted splits can be stored as one
 // range of file names (fold.go).
+//
+// Generic code is compiled again for each element type, in each package that uses it, so it only moves elements. All
+// else is on non-generic types, whose optional interfaces [source.As] finds through Unwrap (facade.go).
 package filesource

@@ -4,64 +4,65 @@ import (
 	"context"
 	"time"
 
-	"github.com/millrace/millrace/internal/util/timestats"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
 // Go compiles every method promoted into a generic type again for each type argument, including unexported ones:
 // four times for an embedded pointer and twice for a value. The generic types here therefore embed, by value, a
-// facade with only the methods that runners need. In this package, go:noinline prevents inlining into generic code.
+// facade with only the methods that callers look up directly. [source.As] finds all others through Unwrap. In this
+// package, go:noinline prevents inlining into generic code.
 
-// A facade is embedded in a [Source] and forwards the methods that runners need to [Files].
+// A facade is embedded in a [Source] and forwards to [Files].
 type facade struct{ Files *Files }
 
-func (f *facade) Validate() error                         { return f.Files.Validate() }
-func (f *facade) String() string                          { return f.Files.String() }
-func (f *facade) Describe() string                        { return f.Files.Describe() }
-func (f *facade) Continues(previous string) (bool, error) { return f.Files.Continues(previous) }
-func (f *facade) Finds(file string) bool                  { return f.Files.Finds(file) }
-func (f *facade) Moves() bool                             { return f.Files.Moves() }
-func (f *facade) Bounded() bool                           { return f.Files.Bounded() }
-func (f *facade) Repeats() bool                           { return f.Files.Repeats() }
-func (f *facade) Forgets() string                         { return f.Files.Forgets() }
+// Unwrap lets [source.As] find the optional interfaces that Files implements.
+func (f *facade) Unwrap() any { return f.Files }
 
-func (f *facade) Newer(ctx context.Context, listed, checkpointed time.Time) []string {
-	return f.Files.Newer(ctx, listed, checkpointed)
-}
-
-// External implements [source.External].
-func (f *facade) External() {}
-
-func (f *facade) DeclareMetrics(p *model.Pipeline) { f.Files.declareMetrics(p) }
-
+func (f *facade) Bounded() bool           { return f.Files.Bounded() }
 func (f *facade) ZeroTimeIsMissing() bool { return f.Files.ZeroTimeIsMissing }
-func (f *facade) DisorderOption() string  { return f.Files.DisorderOption() }
-func (f *facade) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
-	return f.Files.DisorderBound()
-}
 
-func (f *facade) Moved(split source.Split) (source.Split, error) { return f.Files.Moved(split) }
-func (f *facade) Fold(splits []source.Split) []source.Split      { return f.Files.Fold(splits) }
+//go:noinline
+func (f *facade) String() string { return f.Files.String() }
 
-func (f *facade) Unfold(ctx context.Context, splits []source.Split) ([][]source.Split, error) {
-	return f.Files.Unfold(ctx, splits)
-}
-
+//go:noinline
 func (f *facade) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return f.Files.Splits(ctx, hint)
 }
 
-// A followerFacade is embedded in a followReader and forwards the methods that runners need to the fileFollower.
-type followerFacade struct{ f *fileFollower }
+//go:noinline
+func (f *facade) Newer(ctx context.Context, listed, checkpointed time.Time) []string {
+	return f.Files.Newer(ctx, listed, checkpointed)
+}
 
-func (r *followerFacade) AdvanceProcessingTime(now model.Timestamp) { r.f.AdvanceProcessingTime(now) }
-func (r *followerFacade) SetAhead(by time.Duration)                 { r.f.SetAhead(by) }
-func (r *followerFacade) MayLackRows() bool                         { return r.f.hasUnreadableData() }
-func (r *followerFacade) CaughtUp() (time.Duration, bool)           { return r.f.CaughtUp() }
-func (r *followerFacade) MarkBacklog(context.Context) error         { r.f.markBacklog(); return nil }
-func (r *followerFacade) BacklogRead() bool                         { return r.f.isBacklogRead() }
-func (r *followerFacade) Watermark() model.Timestamp                { return r.f.Watermark() }
-func (r *followerFacade) Position() source.Split                    { return r.f.Position() }
-func (r *followerFacade) Progress() source.Progress                 { return r.f.Progress() }
-func (r *followerFacade) Close() error                              { return r.f.Close() }
+// A liveReader is the [source.Reader] of input that arrives while it is read: followed files or standard input. They
+// share one type, because each generic type is compiled for each element type.
+type liveReader[T any] struct {
+	liveFacade
+	emit func(*T, model.Timestamp) // of the current Read
+}
+
+func (r *liveReader[T]) Read(ctx context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
+	r.emit = emit
+	return r.core.read(ctx, max)
+}
+
+// A liveCore is the non-generic part of a liveReader. It emits elements through closures that it was opened with.
+type liveCore interface {
+	read(ctx context.Context, max int) (source.Status, error)
+	Position() source.Split
+	Watermark() model.Timestamp
+	Progress() source.Progress
+	Close() error
+}
+
+// A liveFacade is embedded in a liveReader and forwards to its core.
+type liveFacade struct{ core liveCore }
+
+// Unwrap lets [source.As] find the optional interfaces that the core implements.
+func (r *liveFacade) Unwrap() any { return r.core }
+
+func (r *liveFacade) Position() source.Split     { return r.core.Position() }
+func (r *liveFacade) Watermark() model.Timestamp { return r.core.Watermark() }
+func (r *liveFacade) Progress() source.Progress  { return r.core.Progress() }
+func (r *liveFacade) Close() error               { return r.core.Close() }

@@ -1,17 +1,53 @@
 package filesource
 
 import (
+	"context"
 	"reflect"
 	"testing"
+
+	"github.com/millrace/millrace/internal/scripted"
+	"github.com/millrace/millrace/internal/util/timestats"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 )
 
-// Runners detect a source's capabilities by its methods, so a method that a facade lacks would silently be unused.
-func TestFacadesHaveEachExportedMethod(t *testing.T) {
-	for facade, behind := range map[any]any{&facade{}: &Files{}, &followerFacade{}: &fileFollower{}} {
-		for m := range reflect.TypeOf(behind).Methods() {
-			if _, ok := reflect.TypeOf(facade).MethodByName(m.Name); !ok {
-				t.Errorf("%T lacks the method %s of %T", facade, m.Name, behind)
-			}
+// Runners detect capabilities by their methods, so a method with another name or signature would silently be unused.
+var (
+	_ interface {
+		source.Validator
+		source.Described
+		source.Movable
+		source.Folding
+		source.Forgetful
+		source.External
+		scripted.FileSource
+		timestats.OutOfOrdernessReporter
+		DeclareMetrics(*model.Pipeline)
+	} = (*Files)(nil)
+
+	_ interface {
+		source.Clocked
+		source.Corrected
+		source.CaughtUp
+		source.Backlogged
+		MayLackRows() bool
+	} = (*fileFollower)(nil)
+)
+
+func TestASourceUnwrapsToItsFiles(t *testing.T) {
+	files := new(Files)
+	src := New(files, func(context.Context, *Input) (Decoder[int], error) { return nil, nil })
+	if got, _ := source.As[source.Described](src); got != files {
+		t.Errorf("source.As returns %T, want the Files", got)
+	}
+}
+
+// Each method of a generic type is compiled twice for each element type, in each package that uses that type.
+func TestGenericTypesHaveFewMethods(t *testing.T) {
+	const limit = 8
+	for _, v := range []any{&Source[int]{}, &reader[int]{}, &liveReader[int]{}} {
+		if n := reflect.TypeOf(v).NumMethod(); n > limit {
+			t.Errorf("%T has %d methods, want at most %d; put optional methods behind Unwrap", v, n, limit)
 		}
 	}
 }

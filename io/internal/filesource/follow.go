@@ -54,8 +54,10 @@ func validateFollow(f *files.Follow) error {
 // WithEventTimes returns a source like src that calls the given function to get each element's event time.
 // outOfOrderness bounds the disorder within each file. If it is 0 and the files are not followed, elements may be in
 // any order.
+//
+//go:noinline
 func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, outOfOrderness time.Duration) source.Source[T] {
-	if src.eventTime = at; src.ZeroTimeIsMissing() {
+	if src.eventTime = at; src.Files.ZeroTimeIsMissing {
 		src.eventTime = func(v T) model.Timestamp { return stamping.TimestampOrNone(at(v)) }
 	}
 	src.Files.timeFunc = src.eventTime

@@ -47,8 +47,9 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 	readers := new(atomic.Int32)
 	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
 		decode, err := decoder(ctx, in)
+		sequential := batchDecoderOf(in, decode)
 		if err != nil || !parallel || !files.canDecodeInParallel(in) {
-			return decode, nil, err
+			return decode, sequential, err
 		}
 		var records [maxChunks][]T
 		s := newSpeculativeDecoder(ctx, files, in, readers, func(slot int, c *chunkDecoder) (func(), error) {
@@ -63,8 +64,7 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 				})
 			}, err
 		})
-		sequential := batchDecoderOf(in, decode)
-		return nil, func(vs []T) (n int, err error) {
+		fill := func(vs []T) (n int, err error) {
 			for n == 0 && err == nil && len(vs) > 0 {
 				first, count, limit := s.takeDecodedRecords(len(vs))
 				if count > 0 {
@@ -75,11 +75,14 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 				err = s.endSequentialRead(err)
 			}
 			return n, err
-		}, nil
+		}
+		return decoderOf(fill), fill, nil
 	}}
 }
 
 // canDecodeInParallel reports whether in is a large file that cannot be split but allows cheap random access.
+//
+//go:noinline
 func (s *Files) canDecodeInParallel(in *Input) bool {
 	return s.Repeats() && s.Options.Unsplittable && in.File.Format == compression.None && !in.File.store().isRemote() &&
 		!in.customFormat && !in.Unsplittable && in.splitEnd-in.Offset() > 2*SequentialBytes

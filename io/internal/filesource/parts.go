@@ -33,7 +33,7 @@ func SampleParts[T any](ctx context.Context, src *Source[T], f File, parts, elem
 			break
 		}
 		var part []T
-		decode, _, err := openDecoders(ctx, src, in)
+		decode, _, err := src.decoders(ctx, in)
 		if err == nil {
 			_ = decode(elements/parts, func(v *T, _ model.Timestamp) { part = append(part, *v) })
 		}

@@ -20,26 +20,20 @@ type reader[T any] struct {
 	decodeBatch BatchDecoder[T]
 }
 
+//go:noinline
 func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	if err := ctx.Err(); err != nil {
-		return source.Status{}, err
-	}
-	if r.done {
-		return source.Status{Done: true}, nil
-	}
-	if mustWait(&r.splitReaderCore) {
-		return source.Status{ResumeAfter: mayReadInterval}, nil
+	if ok, status, err := mayDecode(ctx, &r.splitReaderCore); !ok {
+		return status, err
 	}
 	return readStatus(&r.splitReaderCore, r.decode(max, emit))
 }
 
 // Fill implements [source.Filler]. It is like Read, but decodes into the caller's slices.
+//
+//go:noinline
 func (r *reader[T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error) {
-	if err := ctx.Err(); err != nil || r.done {
-		return 0, source.Status{Done: err == nil}, err
-	}
-	if mustWait(&r.splitReaderCore) {
-		return 0, source.Status{ResumeAfter: mayReadInterval}, nil
+	if ok, status, err := mayDecode(ctx, &r.splitReaderCore); !ok {
+		return 0, status, err
 	}
 	n, err := r.decodeBatch(vs)
 	for i := range n {
@@ -60,7 +54,19 @@ type splitReaderCore struct {
 // mayReadInterval is how often a waiting reader calls [Files.MayRead].
 const mayReadInterval = 5 * time.Millisecond
 
-func mustWait(r *splitReaderCore) bool { return r.files.MayRead != nil && !r.files.MayRead() }
+// mayDecode reports whether a Read may call the decoder. If not, it also returns the result of that Read.
+func mayDecode(ctx context.Context, r *splitReaderCore) (bool, source.Status, error) {
+	if err := ctx.Err(); err != nil {
+		return false, source.Status{}, err
+	}
+	if r.done {
+		return false, source.Status{Done: true}, nil
+	}
+	if r.files.MayRead != nil && !r.files.MayRead() {
+		return false, source.Status{ResumeAfter: mayReadInterval}, nil
+	}
+	return true, source.Status{}, nil
+}
 
 // readStatus converts a decoder's error to the result of Read. It is not a method, because a method would
 // be compiled for each reader type.
@@ -124,4 +130,5 @@ func (r *splitReaderCore) TrySplit(fraction float64) (source.Split, bool, error)
 	return source.Split{ID: rangeID(p.Path, p.Start, p.End), Position: p.encode(), Size: p.End - p.Start}, true, nil
 }
 
+//go:noinline
 func (r *splitReaderCore) Close() error { return r.in.Close() }

@@ -10,10 +10,7 @@ import (
 )
 
 // ScriptedFiles implements [scripted.FileSource].
-func (f *facade) ScriptedFiles() scripted.Files { return f.Files.describeForScripts() }
-
-//go:noinline
-func (s *Files) describeForScripts() scripted.Files {
+func (s *Files) ScriptedFiles() scripted.Files {
 	d := scripted.Files{IsLocal: !s.readsStdin() && !s.store().isRemote(), IsText: !s.Options.Rows}
 	follow := s.Options.Follow
 	if follow == nil {

@@ -57,31 +57,35 @@ const (
 // A Source emits the elements decoded from files. Its fields are immutable.
 type Source[T any] struct {
 	facade
-	// decoders returns the decoders of a split. Either may be nil, and is then derived from the other.
+	// decoders returns the decoders of a split. The constructor derives one from the other.
 	decoders  func(context.Context, *Input) (Decoder[T], BatchDecoder[T], error)
 	eventTime func(T) model.Timestamp // for followed and named files; see WithEventTimes
 }
 
 // New returns a file source that calls decoder for each split it opens.
+//
+//go:noinline
 func New[T any](files *Files, decoder func(context.Context, *Input) (Decoder[T], error)) *Source[T] {
 	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
 		d, err := decoder(ctx, in)
-		return d, nil, err
+		return d, batchDecoderOf(in, d), err
 	}}
 }
 
 // NewBatched is [New] for a format that decodes several elements at once.
+//
+//go:noinline
 func NewBatched[T any](files *Files, decoder func(context.Context, *Input) (BatchDecoder[T], error)) *Source[T] {
 	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
 		d, err := decoder(ctx, in)
-		return nil, d, err
+		return decoderOf(d), d, err
 	}}
 }
 
 // Convert returns a source of the same files, whose decoder for each split wraps that of src.
 func Convert[T, U any](src *Source[T], wrap func(context.Context, BatchDecoder[T]) BatchDecoder[U]) *Source[U] {
 	return NewBatched(src.Files, func(ctx context.Context, in *Input) (BatchDecoder[U], error) {
-		_, fill, err := openDecoders(ctx, src, in)
+		_, fill, err := src.decoders(ctx, in)
 		if err != nil {
 			return nil, err
 		}
@@ -226,6 +230,9 @@ func (s *Files) Moved(split source.Split) (source.Split, error) {
 	return split, err
 }
 
+// External implements [source.External].
+func (s *Files) External() {}
+
 func (s *Files) Bounded() bool { return s.Options.Follow == nil }
 
 // Repeats reports whether a split may be opened by several readers at once. Package source uses this to sample event
@@ -343,12 +350,13 @@ func (s *Files) maxLineBytes() int {
 }
 
 // Open implements [source.Source].
+//
+//go:noinline
 func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	switch {
-	case scripted.FileOf(ctx) != nil: // a test's file is read once
-	case !s.Bounded():
+	switch s.Files.inputKind(ctx) {
+	case followedInput:
 		return openFollowReader(ctx, s, split)
-	case s.Files.readsStdin():
+	case standardInput:
 		return openStdinReader(ctx, s, split)
 	}
 	r := new(reader[T])
@@ -356,10 +364,31 @@ func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader
 	if err != nil {
 		return nil, err
 	}
-	if r.decode, r.decodeBatch, err = openDecoders(ctx, s, r.in); err != nil {
+	if r.decode, r.decodeBatch, err = s.decoders(ctx, r.in); err != nil {
 		return nil, s.Files.closeAndWrapError(r.in, err)
 	}
 	return r, nil
+}
+
+// An inputKind selects the reader of a split.
+type inputKind int
+
+const (
+	boundedInput inputKind = iota
+	followedInput
+	standardInput
+)
+
+//go:noinline
+func (s *Files) inputKind(ctx context.Context) inputKind {
+	switch {
+	case scripted.FileOf(ctx) != nil: // a test's file is read once
+	case !s.Bounded():
+		return followedInput
+	case s.readsStdin():
+		return standardInput
+	}
+	return boundedInput
 }
 
 // open opens a split and initializes the reader o for it.
@@ -381,6 +410,8 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 }
 
 // closeAndWrapError closes an input whose decoder could not be created, and wraps err.
+//
+//go:noinline
 func (s *Files) closeAndWrapError(in *Input, err error) error {
 	in.Close()
 	return fmt.Errorf("%s: %w", s.Name, err)

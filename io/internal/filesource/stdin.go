@@ -28,6 +28,9 @@ const (
 	stdinName = "standard input"
 	// stdinQueueLen is the number of elements that are decoded ahead of the reader.
 	stdinQueueLen = 512
+	// stdinSlots is the number of elements in memory: those in the queue, one that waits to enter it, and one that is
+	// being emitted.
+	stdinSlots = stdinQueueLen + 2
 	// stdinWait is how long a Read waits for the decoder, so that a busy pipe is not mistaken for an idle one.
 	stdinWait = 5 * time.Millisecond
 )
@@ -128,59 +131,88 @@ func (h stdinHead) Info() (Info, error)         { return Info{Size: h.Size(), Mo
 func (stdinHead) Name() string                  { return stdinName }
 func (stdinHead) Close() error                  { return nil }
 
-// A stdinReader is the [source.Reader] of standard input.
-type stdinReader[T any] struct {
-	stdinReaderCore
-	queue   chan stdinElement[T] // closed after err is set
-	element stdinElement[T]      // reused, because emit takes its address
-}
-
-// A stdinElement is a decoded element and the size of its input.
-type stdinElement[T any] struct {
-	value T
-	bytes int
-}
-
-// stdinReaderCore is the non-generic core of a stdinReader.
-type stdinReaderCore struct {
-	err          error // io.EOF at the end of the input
-	decodedBytes atomic.Int64
-	budget       *readahead.Budget // of the queue
-	cancel       context.CancelFunc
-}
-
+// openStdinReader starts a stdinReader and passes it the type-dependent operations as closures.
+//
+//go:noinline
 func openStdinReader[T any](ctx context.Context, s *Source[T], split source.Split) (source.Reader[T], error) {
-	stdin := os.Stdin
-	if string(split.Position) != stdinDescription() || claimedStdin.Swap(stdin) == stdin {
-		return nil, fmt.Errorf("%s: %w", s.Files.Name, errStdinConsumed)
+	core := new(stdinReader)
+	r := &liveReader[T]{liveFacade: liveFacade{core}}
+	slots := make([]T, stdinSlots)
+	var decode Decoder[T]
+	store := func(v *T, _ model.Timestamp) {
+		slots[core.nextSlot] = *v
+		core.enqueue()
 	}
-	r := &stdinReader[T]{queue: make(chan stdinElement[T], stdinQueueLen)}
-	r.budget = readahead.NewBudget()
-	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	go func() {
-		defer close(r.queue)
-		r.err = r.decodeAll(ctx, s.Files, withSample(stdin), func(in *Input) (func() error, error) {
-			queuedOffset := in.Offset()
-			emit := func(v *T, _ model.Timestamp) {
-				e := stdinElement[T]{value: *v, bytes: int(in.Offset() - queuedOffset)}
-				queuedOffset = in.Offset()
-				if !r.budget.Acquire(ctx, e.bytes) {
-					return
-				}
-				select {
-				case r.queue <- e:
-				case <-ctx.Done():
-				}
-			}
-			decode, _, err := openDecoders(ctx, s, in)
-			return func() error { return decode(1, emit) }, err
-		})
-	}()
+	core.begin = func(ctx context.Context, in *Input) (err error) {
+		decode, _, err = s.decoders(ctx, in)
+		return err
+	}
+	core.decodeNext = func() error { return decode(1, store) }
+	core.emit = func(slot int) {
+		r.emit(&slots[slot], model.NoTimestamp)
+		clear(slots[slot : slot+1]) // the budget no longer counts the element's memory
+	}
+	if err := core.start(ctx, s.Files, split); err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 
+// A stdinReader is the non-generic core of the reader of standard input. The elements wait in a typed ring of
+// stdinSlots slots, and the queue holds their indexes.
+type stdinReader struct {
+	begin      func(context.Context, *Input) error // opens the decoder
+	decodeNext func() error                        // stores an element in nextSlot, and calls enqueue
+	emit       func(slot int)
+
+	queue        chan stdinElement // closed after err is set
+	err          error             // io.EOF at the end of the input
+	decodedBytes atomic.Int64
+	budget       *readahead.Budget // of the queue
+	ctx          context.Context   // done when the reader is closed
+	cancel       context.CancelFunc
+
+	// Only the decoding goroutine uses these fields.
+	in           *Input
+	nextSlot     int
+	queuedOffset int64 // the end of the last queued element
+}
+
+// A stdinElement is the slot of a decoded element and the size of its input.
+type stdinElement struct{ slot, bytes int }
+
+// start claims standard input and starts the decoding goroutine.
+func (r *stdinReader) start(ctx context.Context, s *Files, split source.Split) error {
+	stdin := os.Stdin
+	if string(split.Position) != stdinDescription() || claimedStdin.Swap(stdin) == stdin {
+		return fmt.Errorf("%s: %w", s.Name, errStdinConsumed)
+	}
+	r.queue = make(chan stdinElement, stdinQueueLen)
+	r.budget = readahead.NewBudget()
+	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		defer close(r.queue)
+		r.err = r.decodeAll(r.ctx, s, withSample(stdin))
+	}()
+	return nil
+}
+
+// enqueue queues the element in nextSlot, unless the reader is closed while it waits for room.
+func (r *stdinReader) enqueue() {
+	e := stdinElement{slot: r.nextSlot, bytes: int(r.in.Offset() - r.queuedOffset)}
+	r.queuedOffset = r.in.Offset()
+	if !r.budget.Acquire(r.ctx, e.bytes) {
+		return
+	}
+	select {
+	case r.queue <- e:
+		r.nextSlot = (r.nextSlot + 1) % stdinSlots
+	case <-r.ctx.Done():
+	}
+}
+
 // decodeAll decodes stdin until it ends, which it reports as io.EOF, or until the reader is closed.
-func (r *stdinReaderCore) decodeAll(ctx context.Context, s *Files, stdin io.Reader, newDecoder func(*Input) (func() error, error)) (err error) {
+func (r *stdinReader) decodeAll(ctx context.Context, s *Files, stdin io.Reader) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // a field's unmarshaling method is user code
 			err = fmt.Errorf("panic: %v", p)
@@ -193,9 +225,11 @@ func (r *stdinReaderCore) decodeAll(ctx context.Context, s *Files, stdin io.Read
 	if err != nil {
 		return err
 	}
-	decodeNext, err := newDecoder(in)
+	r.in = in
+	r.queuedOffset = in.Offset()
+	err = r.begin(ctx, in)
 	for err == nil && ctx.Err() == nil {
-		err = decodeNext()
+		err = r.decodeNext()
 		r.decodedBytes.Store(in.Offset())
 	}
 	if _, long := errors.AsType[*TooLongError](err); long {
@@ -204,25 +238,26 @@ func (r *stdinReaderCore) decodeAll(ctx context.Context, s *Files, stdin io.Read
 	return cmp.Or(err, ctx.Err())
 }
 
-func (r *stdinReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
+func (r *stdinReader) read(_ context.Context, max int) (source.Status, error) {
 	for n := range max {
+		var e stdinElement
 		open := true
 		select {
-		case r.element, open = <-r.queue:
+		case e, open = <-r.queue:
 		default:
 			if n > 0 {
 				return source.Status{}, nil
 			}
 			select {
-			case r.element, open = <-r.queue:
+			case e, open = <-r.queue:
 			case <-time.After(stdinWait):
 				return source.Status{ResumeAfter: 4 * stdinWait}, nil
 			}
 		}
 		switch {
 		case open:
-			r.budget.Release(r.element.bytes)
-			emit(&r.element.value, model.NoTimestamp)
+			r.budget.Release(e.bytes)
+			r.emit(e.slot)
 		case r.err == io.EOF:
 			return source.Status{Done: true}, nil
 		default:
@@ -232,15 +267,15 @@ func (r *stdinReader[T]) Read(_ context.Context, max int, emit func(*T, model.Ti
 	return source.Status{}, nil
 }
 
-func (*stdinReaderCore) Position() source.Split     { return stdinSplit() }
-func (*stdinReaderCore) Watermark() model.Timestamp { return model.MinTimestamp }
+func (*stdinReader) Position() source.Split     { return stdinSplit() }
+func (*stdinReader) Watermark() model.Timestamp { return model.MinTimestamp }
 
-func (r *stdinReaderCore) Progress() source.Progress {
+func (r *stdinReader) Progress() source.Progress {
 	return source.Progress{Done: r.decodedBytes.Load()}
 }
 
 // Close does not wait for the goroutine, because a read of standard input cannot be interrupted.
-func (r *stdinReaderCore) Close() error {
+func (r *stdinReader) Close() error {
 	r.cancel()
 	return nil
 }

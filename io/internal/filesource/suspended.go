@@ -8,7 +8,8 @@ import (
 // suspendedMetric is the gauge of the followed files that cannot be read until they are repaired.
 const suspendedMetric = "suspended_files"
 
-func (s *Files) declareMetrics(p *model.Pipeline) {
+// DeclareMetrics is called when the source is added to a pipeline.
+func (s *Files) DeclareMetrics(p *model.Pipeline) {
 	if s.Bounded() {
 		return
 	}

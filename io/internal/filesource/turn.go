@@ -51,13 +51,9 @@ func (t *fileReadSession) close() (err error) {
 	return err
 }
 
-// A followReader is the [source.Reader] of followed files.
-type followReader[T any] struct {
-	followerFacade
-	emit func(*T, model.Timestamp)
-}
-
 // openFollowReader creates a follower and passes it the type-dependent operations as closures.
+//
+//go:noinline
 func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Split) (source.Reader[T], error) {
 	f, err := s.Files.newFollower(ctx, split)
 	if err != nil {
@@ -65,7 +61,7 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 	}
 	at, gate := s.eventTime, stamping.GateFromContext(ctx)
 	f.hasEventTimes, f.outOfOrderness = at != nil, s.Files.outOfOrderness
-	r := &followReader[T]{followerFacade: followerFacade{f}}
+	r := &liveReader[T]{liveFacade: liveFacade{f}}
 	stamp := func(v *T, t model.Timestamp) {
 		f.recordEmittedElement()
 		if at != nil {
@@ -81,18 +77,13 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 	var decode Decoder[T]
 	f.decoder = decoderFuncs{
 		begin: func(ctx context.Context, in *Input) (err error) {
-			decode, _, err = openDecoders(ctx, s, in)
+			decode, _, err = s.decoders(ctx, in)
 			return err
 		},
 		emit:            func(max int) error { return decode(max, stamp) },
 		sampleEventTime: func() error { return decode(1, sample) },
 	}
 	return r, nil
-}
-
-func (r *followReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	r.emit = emit
-	return r.f.read(ctx, limit)
 }
 
 // A decoderFuncs holds the type-erased decoder operations for the current file.
@@ -184,6 +175,8 @@ func (f *fileFollower) startReadSession(ctx context.Context, e *trackedFile, ele
 }
 
 // recordSampledTime records the event time of an element that is not yet emitted.
+//
+//go:noinline
 func (f *fileFollower) recordSampledTime(t model.Timestamp) {
 	e := f.readSession.tracked
 	if t := f.normalizeEventTime(t, e); t <= f.ahead.Horizon() {

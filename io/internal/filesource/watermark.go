@@ -106,7 +106,7 @@ func (f *fileFollower) CaughtUp() (time.Duration, bool) {
 	return ago, known && !hasUnreadData
 }
 
-// hasUnreadableData reports whether some lines cannot be read until a user intervenes.
-func (f *fileFollower) hasUnreadableData() bool {
+// MayLackRows reports whether some lines cannot be read until a user intervenes.
+func (f *fileFollower) MayLackRows() bool {
 	return f.hasInaccessiblePath || slices.ContainsFunc(f.Files, func(e *trackedFile) bool { return e.Aside || e.stalled })
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/internal/util/ctxlog"
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -98,7 +99,7 @@ func follow[T any](w *followFixture, src source.Source[T]) {
 		r, err := src.Open(w.ctx, split)
 		w.must(err)
 		return r, func() (source.Status, error) {
-			r.(source.Clocked).AdvanceProcessingTime(model.TimestampOf(w.now))
+			readtest.MustAs[source.Clocked](r).AdvanceProcessingTime(model.TimestampOf(w.now))
 			watermark := r.Watermark()
 			return r.Read(w.ctx, 2, func(v *T, at model.Timestamp) {
 				if w.got = append(w.got, fmt.Sprint(*v)); at < watermark && at > model.MinTimestamp {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/thorough"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -98,7 +99,7 @@ func TestFoldedSplits(t *testing.T) {
 		src := textio.Source(w.path(folder+"/*/*"), textio.Options{})
 		splits, err := src.Splits(w.ctx, 1)
 		w.must(err)
-		return src.(source.Folding), splits
+		return readtest.MustAs[source.Folding](src), splits
 	}
 	f, splits := folding("in")
 	folded := f.Fold(splits)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/jsonio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model/source"
@@ -203,7 +204,7 @@ func TestADrainEndsWithoutHalfALine(t *testing.T) {
 	w.text("*", textio.Options{})
 	w.add("a", "one\ntw")
 	w.reads("one")
-	backlog := w.reader.(source.Backlogged)
+	backlog := readtest.MustAs[source.Backlogged](w.reader)
 	w.must(backlog.MarkBacklog(w.ctx))
 	w.reads()
 	if backlog.BacklogRead() {

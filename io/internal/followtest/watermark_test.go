@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -100,7 +101,7 @@ func TestHourlyFilesAreOnTimeAfterAQuietHour(t *testing.T) {
 
 func (w *followFixture) caughtUpIs(want bool) {
 	w.Helper()
-	if _, got := w.reader.(source.CaughtUp).CaughtUp(); got != want {
+	if _, got := readtest.MustAs[source.CaughtUp](w.reader).CaughtUp(); got != want {
 		w.Fatalf("CaughtUp is %v, want %v", got, want)
 	}
 }

@@ -5,8 +5,10 @@ package readtest
 import (
 	"context"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"testing"
 
@@ -126,4 +128,13 @@ func ReadWithRestarts[T any](t *rapid.T, src source.Source[T]) (all []T) {
 		r.Close()
 	}
 	return all
+}
+
+// MustAs returns the optional interface I of a source or reader, which it finds as a runner does.
+func MustAs[I any](v any) I {
+	found, ok := source.As[I](v)
+	if !ok {
+		panic(fmt.Sprintf("%T does not implement %v", v, reflect.TypeFor[I]()))
+	}
+	return found
 }

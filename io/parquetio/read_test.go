@@ -239,7 +239,7 @@ func TestFilesMayMoveAndMustNotChange(t *testing.T) {
 
 	put(t, dir, "new/a.parquet", content(t, path))
 	moved := parquetio.Source(dir+"/new/*", options{})
-	split, err := readtest.MustAs[source.Movable](moved).Moved(r.Position())
+	split, err := moved.(source.Movable).Moved(r.Position())
 	must(t, err)
 	wantEqual(t, readRemainingRows(t, moved, split), hours(2, 12))
 

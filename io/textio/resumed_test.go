@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -131,10 +130,10 @@ func TestSplitsOfFilesThatWereMoved(t *testing.T) {
 		}
 		moved := textio.Source(elsewhere+"/new"+pattern, textio.Options{})
 		for _, s := range splits {
-			if same, err := readtest.MustAs[source.Movable](src).Moved(s); err != nil || !reflect.DeepEqual(same, s) {
+			if same, err := src.(source.Movable).Moved(s); err != nil || !reflect.DeepEqual(same, s) {
 				t.Errorf("%s: the split %v became %v, %v", pattern, s, same, err)
 			}
-			there, err := readtest.MustAs[source.Movable](moved).Moved(s)
+			there, err := moved.(source.Movable).Moved(s)
 			if want := strings.Replace(s.ID, d, filepath.Join(elsewhere, "new"), 1); err != nil || there.ID != want {
 				t.Errorf("%s: the split %s became %s, want %s, %v", pattern, s.ID, there.ID, want, err)
 			}

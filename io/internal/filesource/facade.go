@@ -30,6 +30,17 @@ func (f *facade) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return f.Files.Splits(ctx, hint)
 }
 
+// A wrapper without Unwrap forwards the following methods by a type assertion, so that its job can be restored.
+
+//go:noinline
+func (f *facade) Describe() string { return f.Files.Describe() }
+
+//go:noinline
+func (f *facade) Moves() bool { return f.Files.Moves() }
+
+//go:noinline
+func (f *facade) Moved(split source.Split) (source.Split, error) { return f.Files.Moved(split) }
+
 //go:noinline
 func (f *facade) Newer(ctx context.Context, listed, checkpointed time.Time) []string {
 	return f.Files.Newer(ctx, listed, checkpointed)

@@ -9,8 +9,11 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// ScriptedFiles implements [scripted.FileSource].
-func (s *Files) ScriptedFiles() scripted.Files {
+// ScriptedFiles implements [scripted.FileSource]. It is not behind Unwrap, because a test opens the value that has it.
+func (f *facade) ScriptedFiles() scripted.Files { return f.Files.describeForScripts() }
+
+//go:noinline
+func (s *Files) describeForScripts() scripted.Files {
 	d := scripted.Files{IsLocal: !s.readsStdin() && !s.store().isRemote(), IsText: !s.Options.Rows}
 	follow := s.Options.Follow
 	if follow == nil {

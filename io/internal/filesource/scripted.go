@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// ScriptedFiles implements [scripted.FileSource].
+// ScriptedFiles implements [scripted.FileSource]. It is not behind Unwrap, because a test opens the value that has it.
 func (f *facade) ScriptedFiles() scripted.Files { return f.Files.describeForScripts() }
 
 //go:noinline

@@ -12,7 +12,7 @@ type FailedFile struct {
 	// Cause is the text of the error, as one line of at most 2,000 characters.
 	Cause string
 	// Rows is the number of rows, including bad rows, that were emitted before the failure. They are not retracted.
-	// Rows is [UnknownRows] if the job resumed within the file, and the part that it had read is no longer readable.
+	// Rows is [UnknownRows] if the job resumed within the file from a position without a count, as earlier releases stored it.
 	Rows int64
 }
 

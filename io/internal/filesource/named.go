@@ -1,7 +1,6 @@
 package filesource
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,45 +82,3 @@ func WithoutEventTimes[T any](src source.Source[T]) (*Source[T], func(T) model.T
 
 // ContentOffset returns the offset of the reader of a bounded source in the decompressed file.
 func ContentOffset[T any](r source.Reader[T]) int64 { return r.(*reader[T]).in.Offset() }
-
-// CountRowsBefore reads a named file again from its start, and returns the number of rows that precede the position of
-// the split. It fails if the file has changed.
-func CountRowsBefore[T any](ctx context.Context, src *Source[T], split source.Split) (int64, error) {
-	end, err := decodePosition(split.Position)
-	if err != nil {
-		return 0, err
-	}
-	start := end
-	start.Offset = 0
-	start.Line = 0
-	opened, err := src.Open(ctx, source.Split{ID: split.ID, Position: start.encode()})
-	if err != nil {
-		return 0, err
-	}
-	r := opened.(*reader[T])
-	defer r.Close()
-
-	var counted, decoded int64
-	count := func(*T, model.Timestamp) { decoded++ }
-	for !r.done && comparePosition(&r.splitReaderCore, end) < 0 {
-		if _, err := r.Read(ctx, 1, count); err != nil {
-			return 0, err
-		}
-
-		// If skipped lines precede the position, the last call passes it, and returns a row that follows it.
-		if comparePosition(&r.splitReaderCore, end) <= 0 {
-			counted = decoded
-		}
-	}
-	return counted, nil
-}
-
-// comparePosition compares the reader's position with another one in the same file. It is not a method, because Go would
-// compile it again for each generic reader that embeds the core.
-func comparePosition(r *splitReaderCore, other position) int {
-	p := r.in.currentPosition()
-	if r.files.Options.Rows { // several rows may share a synthetic offset
-		return cmp.Compare(p.Line, other.Line)
-	}
-	return cmp.Compare(p.Offset, other.Offset)
-}

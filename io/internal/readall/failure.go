@@ -40,18 +40,7 @@ func (q *queues) giveUp(queue int, file namedFile, cause error) {
 		return
 	}
 
-	// Counting may read the file again, which is wasted if the job fails anyway.
-	element := quarantinedFile{Name: file.String(), Rows: files.UnknownRows}
-	if q.emitFailed != nil || q.op.QuarantineEnabled() {
-		rows, err := q.countEmittedRows(queue, file)
-		if err == nil {
-			element.Rows = rows
-		} else if q.isUnrelatedToFile(err) {
-			q.giveUp(queue, file, err)
-			return
-		}
-	}
-
+	element := quarantinedFile{Name: file.String(), Rows: q.emittedRows(queue, file)}
 	if q.emitFailed != nil {
 		q.collect(file, cause, element.Rows)
 		return
@@ -122,17 +111,14 @@ func remedyFor(cause error) string {
 	return remedy
 }
 
-// countEmittedRows returns the number of rows of the first file of a queue that have been emitted, in all attempts.
-// The state has no such count, because earlier releases must be able to read and write it.
-func (q *queues) countEmittedRows(queue int, file namedFile) (int64, error) {
-	var sinceOpening int64
-	if r := q.readers[queue]; r != nil {
-		file.Position = r.resumedAt
-		sinceOpening = r.emitted
+// emittedRows returns the number of rows of the first file of a queue that have been emitted, in all attempts.
+func (q *queues) emittedRows(queue int, file namedFile) int64 {
+	r := q.readers[queue]
+	if r == nil {
+		return file.rowsBeforePosition()
 	}
-	if len(file.Position) == 0 {
-		return sinceOpening, nil
+	if r.rowsBefore == files.UnknownRows {
+		return files.UnknownRows
 	}
-	before, err := q.opener.countRowsBefore(file)
-	return before + sinceOpening, err
+	return r.rowsBefore + r.emitted
 }

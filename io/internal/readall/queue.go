@@ -20,6 +20,16 @@ type namedFile struct {
 	Timestamp model.Timestamp
 	// Position is a position of package filesource. It is empty before the first chunk.
 	Position []byte
+	// Rows counts the rows before Position. It is 0 if an earlier release has stored the position.
+	Rows int64
+}
+
+// rowsBeforePosition returns Rows, or [files.UnknownRows] if the position may lack its count.
+func (f namedFile) rowsBeforePosition() int64 {
+	if len(f.Position) > 0 && f.Rows == 0 {
+		return files.UnknownRows
+	}
+	return f.Rows
 }
 
 // String returns the name without the options of a bucket, which may have secrets.
@@ -216,6 +226,7 @@ func (q *queues) readChunk(queue int) error {
 		}
 
 		if !done {
+			file.Rows = q.emittedRows(queue, file)
 			file.Position = q.readers[queue].position().Position
 			q.files.Put(q.scope, number, file)
 			return nil

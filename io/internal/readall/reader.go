@@ -20,17 +20,15 @@ type fileReader struct {
 	position func() source.Split
 	close    func() error
 
-	// resumedAt is the stored position at which the file was opened, or empty. emitted counts the rows since then.
-	resumedAt []byte
-	emitted   int64
+	// rowsBefore counts the rows before the position at which the file was opened, and emitted those since then.
+	rowsBefore int64
+	emitted    int64
 }
 
 // An opener has the operations on files that depend on the row type.
 type opener struct {
 	// open opens a file at its position. It returns nil for an empty file.
 	open func(namedFile) (*fileReader, error)
-	// countRowsBefore reads a file again up to its position, without emitting rows.
-	countRowsBefore func(namedFile) (int64, error)
 }
 
 func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
@@ -43,14 +41,9 @@ func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 		return src, eventTime
 	}
 
-	countRowsBefore := func(f namedFile) (int64, error) {
-		src, _ := sourceOf(f)
-		return filesource.CountRowsBefore(ctx, src, f.split())
-	}
-
 	open := func(f namedFile) (_ *fileReader, err error) {
 		src, eventTime := sourceOf(f)
-		opened := &fileReader{resumedAt: f.Position}
+		opened := &fileReader{rowsBefore: f.rowsBeforePosition()}
 		if len(f.Position) == 0 {
 			f.Position, err = filesource.NamedFilePosition(ctx, src.Files)
 			if f.Position == nil {
@@ -86,7 +79,7 @@ func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 		opened.close = r.Close
 		return opened, nil
 	}
-	return opener{open, countRowsBefore}
+	return opener{open}
 }
 
 // A chunk ends at the first of these limits. Its duration includes that of the fused downstream transforms.

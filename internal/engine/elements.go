@@ -123,11 +123,11 @@ type pollFunc = func(ctx context.Context, max int) (source.Status, error)
 type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.Status, error)
 
 // batchPollFunc returns a function that polls r in batches, using f to fill e. It falls back to calling read while
-// the stage or r cannot use batches.
+// the stage or r cannot use batches. The flag isWrapper is set if r is a [conditionalBatchReader].
 //
 //go:noinline
-func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {
-	wrapper, isWrapper := r.(batchReadReporter)
+func (o *Op) batchPollFunc(r untypedReader, isWrapper bool, e *Elements, f fillFunc, read pollFunc) pollFunc {
+	wrapper, _ := source.As[batchReadReporter](r)
 	// For a bounded source, a short batch does not mean that data is unavailable, so the poll must continue. Ending the
 	// poll would emit a watermark, and which elements are late would then depend on the reader's buffer sizes.
 	bounded := o.Node.Spec.(SourceSpec).Bounded()

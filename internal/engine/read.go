@@ -109,18 +109,18 @@ func newSplitOpener[T any](src source.Source[T], op *Op, outs [][]any) SplitOpen
 			return typed.Read(ctx, max, emit)
 		}
 		filler, isFiller := r.(source.Filler[T]) // not source.As, which would bypass a wrapping reader that must see each element
-		wrapper, isWrapper := r.(conditionalBatchReader[T])
+		wrapper, isWrapper := r.(conditionalBatchReader)
 		if !isFiller && !isWrapper {
 			return &SplitReader{r, read}, nil
 		}
-		return &SplitReader{r, op.batchPollFunc(r, &batch, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
+		return &SplitReader{r, op.batchPollFunc(r, isWrapper, &batch, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
 			if vs == nil {
 				vs = make([]T, MaxBatchLen)
 				batch.Values = vs
 			}
 			n := len(times)
 			if isWrapper {
-				return wrapper.FillWrapped(ctx, vs[:n:n], times[:n:n])
+				return wrapper.FillWrapped(ctx, batch.Values, times[:n:n])
 			}
 			return filler.Fill(ctx, vs[:n:n], times[:n:n])
 		}, read)}, nil
@@ -136,10 +136,10 @@ func (o *Op) contextWithQuarantineGate(ctx context.Context) context.Context {
 }
 
 // conditionalBatchReader is implemented by the readers of [source.WithEventTime]. Such a reader can read whole batches,
-// like a [source.Filler], but only while its Fills method returns true.
-type conditionalBatchReader[T any] interface {
-	batchReadReporter
-	FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error)
+// like a [source.Filler], but only while its [batchReadReporter] returns true.
+type conditionalBatchReader interface {
+	FillWrapped(ctx context.Context, values any, times []model.Timestamp) (int, source.Status, error)
 }
 
+// A batchReadReporter is found on a conditionalBatchReader with [source.As].
 type batchReadReporter interface{ Fills() bool }

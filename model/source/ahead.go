@@ -16,8 +16,8 @@ const DefaultMaxAhead = 24 * time.Hour
 // connectors are External. A generator is not, because it may produce a year of events in a second.
 type External interface{ External() }
 
-// aheadLimit returns the limit on the event times of a reader that is opened with ctx.
-func (s *eventTimeConfig) aheadLimit(ctx context.Context) timestats.AheadLimit {
+// aheadLimit returns the limit on the event times of a reader of s that is opened with ctx.
+func aheadLimit(ctx context.Context, s *eventTimeConfig) timestats.AheadLimit {
 	w := s.watermarks
 	if w.hasMaxAhead {
 		return timestats.ChosenAheadLimit(w.maxAhead)

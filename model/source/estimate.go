@@ -61,7 +61,7 @@ func (e *watermarkEstimator) restoreFromSplit(ctx context.Context, s *eventTimeC
 	}
 	w := s.watermarks
 	*e = watermarkEstimator{
-		basis: w.basis, delay: w.delay, ahead: s.aheadLimit(ctx), clockLag: w.clockLag,
+		basis: w.basis, delay: w.delay, ahead: aheadLimit(ctx, s), clockLag: w.clockLag,
 		latestObserved: latest, hasEventTimes: timed, clock: model.MinTimestamp,
 		eventTimeRange:       timestats.EmptyRange(),
 		delayHistogram:       timestats.DelayHistogram{Allowed: model.Timestamp(w.delay.Microseconds())},

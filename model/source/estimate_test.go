@@ -43,7 +43,7 @@ func readEstimates(t *testing.T, src source.Source[int], sizes []int, fill bool)
 		clocked.AdvanceProcessingTime(10)
 	}
 	filler := r.(interface {
-		FillWrapped(context.Context, []int, []model.Timestamp) (int, source.Status, error)
+		FillWrapped(context.Context, any, []model.Timestamp) (int, source.Status, error)
 	})
 	reporter, _ := source.As[timestats.OutOfOrdernessReporter](src)
 	var estimates []estimate

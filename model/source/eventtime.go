@@ -44,7 +44,6 @@ func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
 // eventTime is the source returned by WithEventTime. The compiler duplicates this type, including the methods of its
 // embedded types, for each element type. To limit code size, it has only per-element code and the methods that runners
 // look up. All other code is marked go:noinline, so that it is not copied into each instantiation.
-
 type eventTime[T any] struct {
 	eventTimeConfig
 	src         Source[T]
@@ -207,8 +206,9 @@ func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, 
 }
 
 // FillWrapped reads a batch from the wrapped [Filler] and assigns its timestamps.
-// The engine calls it only while Fills returns true.
-func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, Status, error) {
+// The engine calls it only while [readerForwarder.Fills] returns true. The values are a []T, at least as long as times.
+func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, values any, times []model.Timestamp) (int, Status, error) {
+	vs := values.([]T)[:len(times):len(times)]
 	n, status, err := r.filler.Fill(ctx, vs, times)
 	if n < 0 || n > len(vs) { // the engine reports the invalid count
 		return n, status, err
@@ -246,18 +246,12 @@ func (r *clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) {
 // SetAhead implements [Corrected]. It records how far processing time is ahead of the wall clock.
 func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimator.setClockSkew(by) }
 
-// An eventTimeReaderBase provides the non-generic methods of an eventTimeReader.
+// An eventTimeReaderBase provides the non-generic methods of an eventTimeReader. Go compiles four wrappers of each for
+// every element type, so methods that only the engine calls belong to [readerForwarder].
 type eventTimeReaderBase struct{ estimator watermarkEstimator }
 
-// Unwrap lets [As] find the optional interfaces of the wrapped reader.
-func (r *eventTimeReaderBase) Unwrap() any { return r.estimator.reader }
-
-// Fills reports whether elements can be read in batches. The wrapped reader must be a [Filler], and assigning
-// timestamps must require neither that reader's watermark nor a wait for the first event time.
-func (r *eventTimeReaderBase) Fills() bool {
-	e := &r.estimator
-	return e.isFiller && !e.awaitingFirstTime && e.basis != readerWatermarks
-}
+// Unwrap lets [As] find the methods of readerForwarder, and the optional interfaces of the wrapped reader.
+func (r *eventTimeReaderBase) Unwrap() any { return readerForwarder{&r.estimator} }
 
 func (r *eventTimeReaderBase) Watermark() model.Timestamp {
 	if r.estimator.source.watermarks.atEnd {

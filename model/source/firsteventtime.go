@@ -48,10 +48,8 @@ type firstEventTimeScanner interface {
 // NeedTimes notifies the reader that every element needs a timestamp, because the pipeline has event-time windows. The
 // engine calls it before the first Read. If it is not called, the reader emits elements immediately, with or without a
 // timestamp.
-//
-//go:noinline
-func (r *eventTimeReaderBase) NeedTimes() {
-	e := &r.estimator
+func (r readerForwarder) NeedTimes() {
+	e := r.estimator
 	e.awaitingFirstTime = e.basis == eventTimes && e.latestObserved == model.MinTimestamp
 }
 

@@ -110,3 +110,17 @@ func (w sourceForwarder) Acknowledge(ctx context.Context, left []Split) error {
 	a, _ := As[Acknowledging](w.src)
 	return a.Acknowledge(ctx, left)
 }
+
+// readerForwarder has the methods that the engine looks up with [As] on a reader of [WithEventTime] or
+// [WithWatermarks]. Like sourceForwarder, it is compiled once.
+type readerForwarder struct{ estimator *watermarkEstimator }
+
+// Unwrap lets [As] find the optional interfaces of the wrapped reader.
+func (r readerForwarder) Unwrap() any { return r.estimator.reader }
+
+// Fills reports whether elements can be read in batches. The wrapped reader must be a [Filler], and assigning
+// timestamps must require neither that reader's watermark nor a wait for the first event time.
+func (r readerForwarder) Fills() bool {
+	e := r.estimator
+	return e.isFiller && !e.awaitingFirstTime && e.basis != readerWatermarks
+}

@@ -84,7 +84,7 @@ func upserts[K comparable, T any](changes model.PCollection[Change[T]], table st
 	rows := state.NewMap[K, T]("rows")
 	reread := state.NewSet[K]("reread") // the keys that the current reread has found
 	hash := goKeyHasher(key)
-	equal := rowComparer[T]()
+	equal := rowComparer(reflect.TypeFor[T]())
 	return transforms.DoKeyed(sharded, []state.Cell{rows, reread}, func(_ context.Context, e *transforms.Keyed[uint32, Change[T]], out transforms.Output[model.KV[K, *T]]) error {
 		c := &e.Value
 		switch c.Op {
@@ -164,14 +164,16 @@ func goKeyHasher[K comparable, T any](key func(T) K) func(T) uint32 {
 	return func(row T) uint32 { return uint32(keys.Hash(new(key(row)))) }
 }
 
-// rowComparer returns a function that reports whether two rows have the same encoding. Unlike reflect.DeepEqual, it
-// distinguishes 0 from -0, and equates a time with its restored copy.
-func rowComparer[T any]() func(a, b *T) bool {
-	rows, err := coder.For[T]()
+// rowComparer returns a function that reports whether two pointers lead to rows with the same encoding. Unlike
+// reflect.DeepEqual, it distinguishes 0 from -0, and equates a time with its restored copy.
+//
+//go:noinline
+func rowComparer(row reflect.Type) func(a, b any) bool {
+	rows, err := coder.ForType(row)
 	if err != nil { // the transforms that store the rows report it
 		return nil
 	}
-	return func(a, b *T) bool {
+	return func(a, b any) bool {
 		x, errX := rows.Append(nil, a)
 		y, errY := rows.Append(nil, b)
 		return errX == nil && errY == nil && bytes.Equal(x, y)

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"iter"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -18,7 +19,7 @@ type Bag[T any] struct{ handle }
 // NewBag declares a Bag.
 func NewBag[T any](name string, opts ...Option) Bag[T] {
 	d := declareCell(name, binding.KindBag, opts)
-	d.Slots = &bagCell[T]{d, registerCodec(d, "value", coder.For[T])}
+	d.Slots = &bagCell[T]{d, registerCodec(d, "value", reflect.TypeFor[T](), coder.ForType)}
 	return Bag[T]{binding.HandleOf(d)}
 }
 
@@ -133,7 +134,7 @@ func (b *bag[T]) merge(from *bag[T]) {
 
 // appendEncoded appends the encoding of b to dst. If p is not nil, it encodes only the requested chunk (an
 // incrementally saved range of values).
-func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *binding.ChunkRequest) (_ []byte, err error) {
+func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec, dst []byte, p *binding.ChunkRequest) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {
 		if p.ReportSizeIfRequested(to, int64(to)) {
@@ -155,7 +156,7 @@ func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *bi
 }
 
 // decode reads the encoding that appendEncoded wrote, and adds its values to b.
-func (b *bag[T]) decode(d *cellDeclaration, c codec[T], src []byte) (rest []byte, err error) {
+func (b *bag[T]) decode(d *cellDeclaration, c codec, src []byte) (rest []byte, err error) {
 	n, src, err := decodeLen(src)
 	for ; n > 0 && err == nil; n-- {
 		var t model.Timestamp
@@ -172,7 +173,7 @@ func (b *bag[T]) decode(d *cellDeclaration, c codec[T], src []byte) (rest []byte
 
 type bagCell[T any] struct {
 	decl  *cellDeclaration
-	codec codec[T]
+	codec codec
 }
 
 func (c *bagCell[T]) NewCellState() binding.CellState     { return &bag[T]{} }

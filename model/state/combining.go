@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -20,7 +21,7 @@ type Combining[V, A, O any] struct {
 // NewCombining declares a Combining cell.
 func NewCombining[V, A, O any](name string, combiner model.Combiner[V, A, O], opts ...Option) Combining[V, A, O] {
 	d := declareCell(name, binding.KindCombining, opts)
-	d.Slots = &combiningCell[V, A, O]{d, registerCodec(d, "accumulator", coder.For[A]), combiner}
+	d.Slots = &combiningCell[V, A, O]{d, registerCodec(d, "accumulator", reflect.TypeFor[A](), coder.ForType), combiner}
 	if combiner == nil {
 		d.AddError(errors.New("the combiner is nil"))
 	} else if v, ok := combiner.(interface{ Validate() error }); ok {
@@ -82,7 +83,7 @@ func (c *combiningContents[A]) EachExpiry(visit func(*model.Timestamp)) { visit(
 
 type combiningCell[V, A, O any] struct {
 	decl     *cellDeclaration
-	codec    codec[A]
+	codec    codec
 	combiner model.Combiner[V, A, O]
 }
 

@@ -11,32 +11,33 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-type codec[T any] struct {
-	coder           *coder.Coder[T]
-	migration       *coder.Migration[T] // reads state saved with an older schema; nil if there is none
-	migrateEmbedded func(v any) error   // migrates embedded encoded values; may be nil
+// A codec encodes the keys or values of a cell. Its methods take a pointer in an interface value, which does not
+// allocate, so that Go compiles them once.
+type codec struct {
+	coder           *coder.Untyped
+	migration       *coder.UntypedMigration // reads state saved with an older schema; nil if there is none
+	migrateEmbedded func(v any) error       // migrates embedded encoded values; may be nil
 }
 
-// registerCodec returns the codec of T and registers T with d. The second argument names the role of T in the state
+// registerCodec returns the codec of t and registers t with d. The second argument names the role of t in the state
 // cell, for error messages and the stored schema.
 //
 //go:noinline
-func registerCodec[T any](d *cellDeclaration, role string, make func() (*coder.Coder[T], error)) codec[T] {
-	c, err := make()
+func registerCodec(d *cellDeclaration, role string, t reflect.Type, coderFor func(reflect.Type) (*coder.Untyped, error)) codec {
+	c, err := coderFor(t)
 	if err != nil {
 		d.AddError(fmt.Errorf("the %s cannot be encoded: %w", role, err))
-		return codec[T]{}
+		return codec{}
 	}
-	t := reflect.TypeOf((*T)(nil)).Elem()
 	d.Lends = d.Lends || binding.HasSharedReferences(t)
 	d.DiffersWhenDecoded = d.DiffersWhenDecoded || !binding.IsPlainData(t)
 	d.Types = append(d.Types, binding.TypeSpec{Role: role, Schema: c.Schema()})
-	return codec[T]{coder: c}
+	return codec{coder: c}
 }
 
-func (c codec[T]) append(dst []byte, v *T) ([]byte, error) { return c.coder.Append(dst, v) }
+func (c codec) append(dst []byte, v any) ([]byte, error) { return c.coder.Append(dst, v) }
 
-func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
+func (c codec) decode(src []byte, v any) (rest []byte, err error) {
 	if c.migration == nil {
 		return c.coder.Decode(src, v)
 	}
@@ -49,10 +50,13 @@ func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
 // withMigration returns a copy of c that reads state saved with the earlier types recorded in h.
 //
 //go:noinline
-func (c codec[T]) withMigration(h *binding.TypeHistory, role string) codec[T] {
+func (c codec) withMigration(h *binding.TypeHistory, role string) codec {
 	c.migration, c.migrateEmbedded = binding.Migration(h, c.coder, role), h.Recode
 	return c
 }
+
+// noValue is the encoder and the decoder of the values of a Set, which take no bytes.
+func noValue(b []byte, _ any) ([]byte, error) { return b, nil }
 
 func appendExpiry(dst []byte, d *cellDeclaration, t model.Timestamp) []byte {
 	if d.TTL == 0 {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -18,7 +19,7 @@ type Map[M comparable, V any] struct{ handle }
 // NewMap declares a Map.
 func NewMap[M comparable, V any](name string, opts ...Option) Map[M, V] {
 	d := declareCell(name, binding.KindMap, opts)
-	d.Slots = &mapCell[M, V]{d, registerCodec(d, "key", coder.ForKey[M]), registerCodec(d, "value", coder.For[V])}
+	d.Slots = &mapCell[M, V]{d, registerCodec(d, "key", reflect.TypeFor[M](), coder.ForKeyType), registerCodec(d, "value", reflect.TypeFor[V](), coder.ForType)}
 	return Map[M, V]{binding.HandleOf(d)}
 }
 
@@ -104,8 +105,8 @@ func clearKeys[K comparable, V any](d *cellDeclaration, s Scope) {
 
 type mapCell[M comparable, V any] struct {
 	decl   *cellDeclaration
-	keys   codec[M]
-	values codec[V]
+	keys   codec
+	values codec
 }
 
 func (c *mapCell[M, V]) NewCellState() binding.CellState     { return &orderedMap[M, V]{} }
@@ -141,7 +142,7 @@ type Set[T comparable] struct{ handle }
 // NewSet declares a Set.
 func NewSet[T comparable](name string, opts ...Option) Set[T] {
 	d := declareCell(name, binding.KindSet, opts)
-	d.Slots = &setCell[T]{d, registerCodec(d, "value", coder.ForKey[T])}
+	d.Slots = &setCell[T]{d, registerCodec(d, "value", reflect.TypeFor[T](), coder.ForKeyType)}
 	return Set[T]{binding.HandleOf(d)}
 }
 
@@ -195,18 +196,18 @@ func (v Set[T]) Clear(s Scope) { clearKeys[T, struct{}](binding.DeclarationOfHan
 
 type setCell[T comparable] struct {
 	decl  *cellDeclaration
-	codec codec[T]
+	codec codec
 }
 
 func (c *setCell[T]) NewCellState() binding.CellState     { return &orderedMap[T, struct{}]{} }
 func (c *setCell[T]) RecycleState(binding.CellState) bool { return false }
 
 func (c *setCell[T]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
-	return s.(*orderedMap[T, struct{}]).appendEncoded(c.decl, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
+	return s.(*orderedMap[T, struct{}]).appendEncoded(c.decl, c.codec, dst, p, noValue)
 }
 
 func (c *setCell[T]) DecodeState(src []byte, s binding.CellState, isChunk bool) ([]byte, error) {
-	return s.(*orderedMap[T, struct{}]).decode(c.decl, c.codec, src, isChunk, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
+	return s.(*orderedMap[T, struct{}]).decode(c.decl, c.codec, src, isChunk, noValue)
 }
 
 func (c *setCell[T]) MergeStates(into, from binding.CellState) {

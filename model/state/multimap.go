@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
@@ -17,7 +18,7 @@ type Multimap[M comparable, V any] struct{ handle }
 // NewMultimap declares a Multimap.
 func NewMultimap[M comparable, V any](name string, opts ...Option) Multimap[M, V] {
 	d := declareCell(name, binding.KindMultimap, opts)
-	d.Slots = &multimapCell[M, V]{d, registerCodec(d, "key", coder.ForKey[M]), registerCodec(d, "value", coder.For[V])}
+	d.Slots = &multimapCell[M, V]{d, registerCodec(d, "key", reflect.TypeFor[M](), coder.ForKeyType), registerCodec(d, "value", reflect.TypeFor[V](), coder.ForType)}
 	return Multimap[M, V]{binding.HandleOf(d)}
 }
 
@@ -115,22 +116,22 @@ func (m *multimap[M, V]) EachExpiry(visit func(*model.Timestamp)) {
 
 type multimapCell[M comparable, V any] struct {
 	decl   *cellDeclaration
-	keys   codec[M]
-	values codec[V]
+	keys   codec
+	values codec
 }
 
 func (c *multimapCell[M, V]) NewCellState() binding.CellState     { return &multimap[M, V]{} }
 func (c *multimapCell[M, V]) RecycleState(binding.CellState) bool { return false }
 
 func (c *multimapCell[M, V]) AppendEncodedState(dst []byte, s binding.CellState, p *binding.ChunkRequest) ([]byte, error) {
-	return s.(*multimap[M, V]).appendEncoded(c.decl, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
-		return b.appendEncoded(c.decl, c.values, dst, nil)
+	return s.(*multimap[M, V]).appendEncoded(c.decl, c.keys, dst, p, func(dst []byte, b any) ([]byte, error) {
+		return b.(*bag[V]).appendEncoded(c.decl, c.values, dst, nil)
 	})
 }
 
 func (c *multimapCell[M, V]) DecodeState(src []byte, s binding.CellState, isChunk bool) ([]byte, error) {
-	return s.(*multimap[M, V]).decode(c.decl, c.keys, src, isChunk, func(src []byte, b *bag[V]) ([]byte, error) {
-		return b.decode(c.decl, c.values, src)
+	return s.(*multimap[M, V]).decode(c.decl, c.keys, src, isChunk, func(src []byte, b any) ([]byte, error) {
+		return b.(*bag[V]).decode(c.decl, c.values, src)
 	})
 }
 

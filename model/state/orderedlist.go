@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"iter"
+	"reflect"
 	"sort"
 
 	"github.com/millrace/millrace/internal/state/binding"
@@ -20,7 +21,7 @@ type OrderedList[T any] struct{ handle }
 // NewOrderedList declares an OrderedList.
 func NewOrderedList[T any](name string, opts ...Option) OrderedList[T] {
 	d := declareCell(name, binding.KindOrderedList, opts)
-	d.Slots = &listCell[T]{d, registerCodec(d, "value", coder.For[T])}
+	d.Slots = &listCell[T]{d, registerCodec(d, "value", reflect.TypeFor[T](), coder.ForType)}
 	return OrderedList[T]{binding.HandleOf(d)}
 }
 
@@ -125,7 +126,7 @@ func (l OrderedList[T]) Clear(s Scope) { binding.DeclarationOfHandle(l.handle).C
 
 type listCell[T any] struct {
 	decl  *cellDeclaration
-	codec codec[T]
+	codec codec
 }
 
 func (c *listCell[T]) NewCellState() binding.CellState { return &sortedList[T]{} }

@@ -197,11 +197,11 @@ func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timest
 }
 
 // appendEncoded appends the encoding of t to dst. If p is not nil, it encodes only the requested chunk (an
-// incrementally saved range of entries). The value function encodes an entry's value.
+// incrementally saved range of entries). The value function encodes an entry's value, given a *V.
 //
 // A chunk begins with the index of its first entry, and has a flag for each index that records whether the entry is
 // present. Entries therefore keep their indexes when decoded, so later chunks can refer to them.
-func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []byte, p *binding.ChunkRequest, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
+func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec, dst []byte, p *binding.ChunkRequest, value func([]byte, any) ([]byte, error)) (_ []byte, err error) {
 	from, to := 0, len(t.entries)
 	switch {
 	case p == nil:
@@ -243,7 +243,7 @@ func appendPresenceFlag(dst []byte, p *binding.ChunkRequest, present bool) []byt
 
 // decode reads the encoding that appendEncoded wrote into t. If src encodes a whole map rather than a chunk, t must be
 // empty.
-func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, isChunk bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
+func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec, src []byte, isChunk bool, value func([]byte, any) ([]byte, error)) (rest []byte, err error) {
 	i, n, src, err := decodeChunkBounds(src, isChunk, len(t.entries))
 	t.expiries = nil
 	t.iterators++ // prevent put from compacting

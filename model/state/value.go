@@ -1,6 +1,8 @@
 package state
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/state/binding"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -15,7 +17,7 @@ type Value[T any] struct{ handle }
 // NewValue declares a Value.
 func NewValue[T any](name string, opts ...Option) Value[T] {
 	d := declareCell(name, binding.KindValue, opts)
-	d.Slots = &valueCell[T]{d, registerCodec(d, "value", coder.For[T])}
+	d.Slots = &valueCell[T]{d, registerCodec(d, "value", reflect.TypeFor[T](), coder.ForType)}
 	return Value[T]{binding.HandleOf(d)}
 }
 
@@ -60,7 +62,7 @@ func (v *valueContents[T]) EachExpiry(visit func(*model.Timestamp)) { visit(&v.e
 
 type valueCell[T any] struct {
 	decl  *cellDeclaration
-	codec codec[T]
+	codec codec
 }
 
 func (c *valueCell[T]) NewCellState() binding.CellState {

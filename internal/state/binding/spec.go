@@ -146,11 +146,9 @@ type TypeHistory struct {
 	err               error
 }
 
-// Migration returns a decoder for the values of type T that a cell saved with the earlier types in h. The role, such
+// Migration returns a decoder for the values of c's type that a cell saved with the earlier types in h. The role, such
 // as "key" or "value", selects one of the cell's types.
-//
-//go:noinline
-func Migration[T any](h *TypeHistory, c *coder.Coder[T], role string) *coder.Migration[T] {
+func Migration(h *TypeHistory, c *coder.Untyped, role string) *coder.UntypedMigration {
 	stored, later := h.schemas(role)
 	m, err := c.From(stored, later...)
 	if err != nil {
@@ -163,8 +161,6 @@ func Migration[T any](h *TypeHistory, c *coder.Coder[T], role string) *coder.Mig
 
 // schemas returns the schema with which the cell saved the type that has the given role, such as "key". It also returns
 // that type's schemas in later versions.
-//
-//go:noinline
 func (h *TypeHistory) schemas(role string) (stored *coder.Schema, later []*coder.Schema) {
 	for _, types := range h.laterVersionTypes {
 		later = append(later, schemaOf(types, role))

@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/io/internal/stored"
@@ -39,16 +40,15 @@ type Codec struct {
 }
 
 // NewCodec returns a Codec for elements of type T, or an error if T has no coder.
-func NewCodec[T any]() (Codec, error) {
-	c, err := coder.For[T]()
+func NewCodec[T any]() (Codec, error) { return codecOf(reflect.TypeFor[T]()) }
+
+//go:noinline
+func codecOf(element reflect.Type) (Codec, error) {
+	c, err := coder.ForType(element)
 	if err != nil {
 		return Codec{}, fmt.Errorf("the elements cannot be encoded: %w", err)
 	}
-	return Codec{
-		schema: c.Schema(),
-		encode: func(dst []byte, v any) ([]byte, error) { return c.Append(dst, v.(*T)) },
-		decode: func(src []byte, v any) ([]byte, error) { return c.Decode(src, v.(*T)) },
-	}, nil
+	return Codec{schema: c.Schema(), encode: c.Append, decode: c.Decode}, nil
 }
 
 // Writer returns a writer that prepares batches.

@@ -49,6 +49,7 @@ func register[T any](b builtin, apply Apply[T]) Apply[T] {
 	return apply
 }
 
+//go:noinline
 func registerClosure(b builtin, closure *byte) {
 	address := uintptr(unsafe.Pointer(closure))
 	entry := &registeredBuiltin{b, weak.Make(closure)}
@@ -60,6 +61,7 @@ func registerClosure(b builtin, closure *byte) {
 // the result of UpsertChanges.
 func builtinOf[T any](apply Apply[T]) builtin { return builtinOfClosure(closureOf(apply)) }
 
+//go:noinline
 func builtinOfClosure(closure *byte) builtin {
 	found, _ := builtins.Load(uintptr(unsafe.Pointer(closure)))
 	if entry, ok := found.(*registeredBuiltin); ok && entry.closure.Value() == closure {

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/internal/sinkcontract/mirror"
@@ -46,31 +45,38 @@ type MirrorOptions struct {
 func Mirror[T any](rows model.PCollection[T], db *sql.DB, opts MirrorOptions, transformOpts ...model.Option) {
 	apply := upsertChanges(&upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()}, func(row T) T { return row })
 	s := newSink(db, cmp.Or(opts.Name, opts.Table), apply, WriteOptions{})
-	d := s.database
+	if err := configureMirror(s.database, rows.Collection(), layoutOf[T](), opts); err != nil {
+		rows.Pipeline().Fail(model.UserSite(), "sqlio.Mirror", err)
+		return
+	}
+	transforms.Write(transforms.Changes(rows), s, transformOpts...)
+}
+
+// configureMirror is the untyped part of [Mirror]. The collection c is nil after a construction error.
+func configureMirror(d *database, c *model.Collection, row rowLayout, opts MirrorOptions) error {
 	d.isMirror = true
 	d.hasDistinctRows = true
 	keys, err := opts.keyReader(d.upserter)
 	if err == nil {
-		err = errors.Unwrap(s.Validate()) // without the package name
+		err = errors.Unwrap(d.Validate()) // without the package name
 	}
-	if c := rows.Collection(); err == nil && c != nil && c.Windowing.Several != nil {
+	if err == nil && c != nil && c.Windowing.Several != nil {
 		err = fmt.Errorf("input may have several panes per result (%v, set at %v) that do not retract earlier panes; set Panes to model.Retracting there", c.Windowing.Several.Strategy, c.Windowing.Several.Site)
 	}
 	if err != nil {
-		rows.Pipeline().Fail(model.UserSite(), "sqlio.Mirror", err)
-		return
+		return err
 	}
-	d.isKVKey = mirror.IsKV(reflect.TypeFor[T]()) && slices.Equal(keys.keyFieldIndexes, []int{0})
+	d.isKVKey = mirror.IsKV(row.Type) && slices.Equal(keys.keyFieldIndexes, []int{0})
 
 	table := mirroredTable{
-		db: db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: layoutOf[T]()},
-		tableRow: func(row any) any { return row }, sink: d,
+		db: d.db, upserter: &upserter{table: opts.Table, keyColumns: slices.Clone(opts.Key), row: row},
+		tableRow: func(v any) any { return v }, sink: d,
 	}
-	d.destination = table.describe(reflect.TypeFor[T](), opts.Ownership)
-	d.destination.SetFields(reflect.TypeFor[T](), mirroredFields(keys))
+	d.destination = table.describe(row.Type, opts.Ownership)
+	d.destination.SetFields(row.Type, mirroredFields(keys))
 	d.destination.DeclareExclusive = "MirrorOptions.Ownership to sqlio.Exclusive"
 	d.destination.DeclareShared = "MirrorOptions.Ownership to sqlio.Shared"
-	transforms.Write(transforms.Changes(rows), s, transformOpts...)
+	return nil
 }
 
 // keyReader returns the reader of the keys of u. It reports the mistakes that would otherwise appear only at the first commit.

@@ -124,8 +124,17 @@ type upserter struct {
 	isChecked       atomic.Bool
 	// changesKeys is set once the table has had a new key in another form; see checkOverwrites.
 	changesKeys atomic.Bool
-	// convertibleTypes has the reflect.Type that the driver has converted for a field, by index.
-	convertibleTypes sync.Map
+	// convertibleTypes is a *sync.Map with the reflect.Type that the driver has converted for a field, by index. A field of
+	// that type would add the generic code of sync.Map to each package that writes rows. See convertibleTypesOf.
+	convertibleTypes atomic.Value
+}
+
+// convertibleTypesOf returns u.convertibleTypes, and creates it on first use.
+func convertibleTypesOf(u *upserter) *sync.Map {
+	if u.convertibleTypes.Load() == nil {
+		u.convertibleTypes.CompareAndSwap(nil, new(sync.Map))
+	}
+	return u.convertibleTypes.Load().(*sync.Map)
 }
 
 // apply implements the Apply for a caller other than the sink.

@@ -237,7 +237,7 @@ func (d *database) checkConversion(keys *upsertPlan, element any, judge func(fie
 // askDriver tests whether the driver can convert a value for its column. It skips a field that has passed with that type.
 func (d *database) askDriver(ctx context.Context, field int, v any) error {
 	u := d.upserter
-	if known, _ := u.convertibleTypes.Load(field); known == reflect.TypeOf(v) {
+	if known, _ := convertibleTypesOf(u).Load(field); known == reflect.TypeOf(v) {
 		return nil
 	}
 	plan, err := u.readPlan(ctx, d.db)
@@ -252,7 +252,7 @@ func (d *database) askDriver(ctx context.Context, field int, v any) error {
 
 	// A driver sends a nil slice or map as NULL, whatever its type.
 	if !reflect.ValueOf(v).IsZero() || reflect.TypeOf(v).Kind() == reflect.Struct {
-		u.convertibleTypes.Store(field, reflect.TypeOf(v))
+		convertibleTypesOf(u).Store(field, reflect.TypeOf(v))
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package transforms
 import (
 	"context"
 	"errors"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
@@ -28,7 +29,8 @@ func addMap[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []
 //
 //go:noinline
 func addMapWithBatchFunc[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
-	return addElementwise(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+	spec := func(op *engine.Op, outs [][]any) any {
+		next := engine.Tee[U](outs[0])
 		var results []U
 		var batch engine.Elements
 		op.OnBatch(func(in *engine.Elements) {
@@ -54,12 +56,16 @@ func addMapWithBatchFunc[T, U any](c model.PCollection[T], kind string, fn func(
 			clear(us) // release references for the garbage collector
 		})
 		var u U
-		return func(m *model.Meta, v *T) {
+		return engine.Emit[T](func(m *model.Meta, v *T) {
 			op.Enter(m, v)
 			u = fn(*v)
 			next(m, &u)
-		}
-	}, opts)
+		})
+	}
+
+	// Most transforms contain a map, and addElementwise would add two functions for each pair of types.
+	p, n := addFused(c, kind, model.Traits{KeepsAll: true}, fn == nil, spec, reflect.TypeFor[U](), opts)
+	return model.OutputOf[U](p, n, 0)
 }
 
 // ErrSkip is the error with which a function of [TryMap] discards an element that carries no data, such as a blank

@@ -52,7 +52,24 @@ func DetectSilence[K comparable, V any](c model.PCollection[model.KV[K, V]], lim
 
 // silenceDetector is the keyedTransform of DetectSilence. It processes the timestamps of a key in order as the
 // watermark passes them.
-type silenceDetector[K comparable, V any] struct{ *silenceCells }
+type silenceDetector[K comparable, V any] struct{ tracker silenceTracker }
+
+// A silenceTracker is a *silenceCells. The interface hides the types of the cells, whose methods Go would otherwise
+// compile again in each package that calls DetectSilence.
+type silenceTracker interface {
+	Cells() []state.Cell
+	process(s state.Scope, at, eventTime model.Timestamp) (silence Silence, outcome activityOutcome, err error)
+	fire(s state.Scope, timer string, at model.Timestamp) (Silence, bool)
+}
+
+// An activityOutcome is the effect of an element on the output of DetectSilence.
+type activityOutcome uint8
+
+const (
+	activityRecorded activityOutcome = iota
+	activityTooLate
+	activityEndsSilence
+)
 
 // silenceCells is the part of a silenceDetector that does not depend on the element type.
 type silenceCells struct {
@@ -68,7 +85,8 @@ type lastActivity struct {
 	Alerted bool
 }
 
-func newSilenceCells(limit time.Duration) *silenceCells {
+//go:noinline
+func newSilenceCells(limit time.Duration) silenceTracker {
 	return &silenceCells{limit, newTimeOrderedBuffer[bool](), state.NewValue[lastActivity]("last"), state.NewEventTimer("deadline")}
 }
 
@@ -77,34 +95,48 @@ func (d *silenceCells) Cells() []state.Cell {
 	return []state.Cell{d.last, d.pending.values, d.pending.releaseTimer, d.deadline}
 }
 
+func (d *silenceDetector[K, V]) Cells() []state.Cell { return d.tracker.Cells() }
+
 func (d *silenceDetector[K, V]) Callbacks(_ *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Silence]], drop func(model.Timestamp, model.KV[K, V])) dofn.KeyedCalls[K, V] {
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, Silence]
 	return dofn.KeyedCalls[K, V]{
 		Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
-			switch at, eventTime := m.Timestamp, binding.CurrentEventTime(s); {
-			case at >= eventTime:
-				d.pending.add(s, at, true)
-				d.pending.thin(s, model.Timestamp(d.limit/time.Microsecond), at) // no silence fits between the values that remain
-				return stateful.RequireEventTime(at, "detecting silence")
-			case at.Add(d.limit) < eventTime:
-				drop(at, model.KV[K, V]{Key: e.Key, Value: e.Value})
-			default:
-				if silence, ok := d.recordActivity(s, at); ok {
-					meta.Timestamp, out.Key, out.Value = eventTime, e.Key, silence
-					next(&meta, &out)
-				}
+			eventTime := binding.CurrentEventTime(s)
+			silence, outcome, err := d.tracker.process(s, m.Timestamp, eventTime)
+			switch outcome {
+			case activityTooLate:
+				drop(m.Timestamp, model.KV[K, V]{Key: e.Key, Value: e.Value})
+			case activityEndsSilence:
+				meta.Timestamp, out.Key, out.Value = eventTime, e.Key, silence
+				next(&meta, &out)
 			}
-			return nil
+			return err
 		},
 		OnTimer: func(m *model.Meta, f *dofn.KeyedFiring) error {
-			if silence, ok := d.fire(s, f.Timer, m.Timestamp); ok {
+			if silence, ok := d.tracker.fire(s, f.Timer, m.Timestamp); ok {
 				meta.Timestamp, out.Key, out.Value = m.Timestamp, dofn.FiringKey[K](f), silence
 				next(&meta, &out)
 			}
 			return nil
 		},
 	}
+}
+
+// process handles an element with the timestamp at. The silence is set if the element ends it.
+func (d *silenceCells) process(s state.Scope, at, eventTime model.Timestamp) (Silence, activityOutcome, error) {
+	switch {
+	case at >= eventTime:
+		d.pending.add(s, at, true)
+		d.pending.thin(s, model.Timestamp(d.limit/time.Microsecond), at) // no silence fits between the values that remain
+		return Silence{}, activityRecorded, stateful.RequireEventTime(at, "detecting silence")
+	case at.Add(d.limit) < eventTime:
+		return Silence{}, activityTooLate, nil
+	}
+	if silence, ok := d.recordActivity(s, at); ok {
+		return silence, activityEndsSilence, nil
+	}
+	return Silence{}, activityRecorded, nil
 }
 
 // fire handles the named timer, which has the given output timestamp, and returns the result to emit, if any.

@@ -33,11 +33,11 @@ import (
 //
 //go:noinline
 func Window[T any](c model.PCollection[T], s model.WindowingStrategy, opts ...model.Option) model.PCollection[T] {
-	byElement, usesElement := s.Windows.(model.ElementWindowFn[T])
+	byElement, usesElement := s.Windows.(engine.ElementAssigner[T])
 	p, n := addWindow(c, s, reflect.TypeFor[T](), usesElement, opts, func(op *engine.Op, outs [][]any) any {
 		next := engine.Tee[T](outs[0])
 		if usesElement {
-			return engine.ExplodeWindowsByValue(op, byElement, next)
+			return engine.ExplodeWindowsByValue(op, s.Windows, byElement, next)
 		}
 		return engine.ExplodeWindows(op, windowingToAssign(op), next)
 	})

@@ -89,11 +89,18 @@ func (x *WindowExploder) validateWindows(m *model.Meta, v any, windows []model.W
 	return x.scratch
 }
 
-// ExplodeWindowsByValue is like ExplodeWindows for a WindowFn that depends on the element's value.
+// An ElementAssigner is the method that a [model.ElementWindowFn] adds to a WindowFn. Go compiles each method of a
+// generic interface for every T, including the embedded ones.
+type ElementAssigner[T any] interface {
+	AssignElementWindows(dst []model.Window, v T, t model.Timestamp) []model.Window
+}
+
+// ExplodeWindowsByValue is like ExplodeWindows for a WindowFn that depends on the element's value. The arguments
+// windows and fn are the same value.
 //
 //go:noinline
-func ExplodeWindowsByValue[T any](op *Op, fn model.ElementWindowFn[T], next Emit[T]) Emit[T] {
-	x := newWindowExploder(op, fn)
+func ExplodeWindowsByValue[T any](op *Op, windows model.WindowFn, fn ElementAssigner[T], next Emit[T]) Emit[T] {
+	x := newWindowExploder(op, windows)
 	return func(m *model.Meta, v *T) {
 		op.Enter(m, v)
 		for _, x.ElementMeta.Window = range x.validateWindows(m, v, fn.AssignElementWindows(x.scratch[:0], *v, m.Timestamp)) {

@@ -102,7 +102,7 @@ type queues struct {
 	queueCells
 	op      *engine.Op
 	scope   state.Scope
-	opener  opener
+	open    opener
 	readers map[int]*fileReader // by queue, for its first file
 
 	// emitFailed is nil without the option files.FailedFiles.
@@ -244,7 +244,7 @@ func (q *queues) readChunk(queue int) error {
 
 func (q *queues) readFile(queue int, file namedFile, budget *chunkBudget) (done bool, err error) {
 	if q.readers[queue] == nil {
-		r, err := q.opener.open(file)
+		r, err := q.open(file)
 		if r == nil {
 			return true, err
 		}

@@ -102,7 +102,7 @@ func readDefinition(names model.PCollection[string], allowMissing bool, newOpene
 	hash, hashErr := coder.HashOf[int]()
 	calls := func(op *engine.Op, outs [][]any, s binding.Scope) dofn.KeyedCalls[int, namedFile] {
 		q := &queues{
-			queueCells: cells, op: op, scope: s, opener: newOpener(op, outs[0]), allowMissing: allowMissing,
+			queueCells: cells, op: op, scope: s, open: newOpener(op, outs[0]), allowMissing: allowMissing,
 			readers:        map[int]*fileReader{},
 			isScripted:     slices.ContainsFunc(p.Nodes(), isScriptedSource),
 			outlivesInput:  dofn.OutliveInput(op),

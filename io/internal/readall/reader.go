@@ -25,24 +25,16 @@ type fileReader struct {
 	emitted    int64
 }
 
-// An opener has the operations on files that depend on the row type.
-type opener struct {
-	// open opens a file at its position. It returns nil for an empty file.
-	open func(namedFile) (*fileReader, error)
-}
+// An opener opens a file at its position. It returns nil for an empty file.
+type opener func(namedFile) (*fileReader, error)
 
 func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 	next := engine.Tee[model.KV[string, T]](consumers)
 	clients := map[buckets.URL]*buckets.Bucket{}
 	ctx := op.Context()
-	sourceOf := func(f namedFile) (*filesource.Source[T], func(T) model.Timestamp) {
+	return func(f namedFile) (_ *fileReader, err error) {
 		src, eventTime := filesource.WithoutEventTimes(format(f.path()))
 		filesource.ShareBucket(src.Files, clients)
-		return src, eventTime
-	}
-
-	open := func(f namedFile) (_ *fileReader, err error) {
-		src, eventTime := sourceOf(f)
 		opened := &fileReader{rowsBefore: f.rowsBeforePosition()}
 		if len(f.Position) == 0 {
 			f.Position, err = filesource.NamedFilePosition(ctx, src.Files)
@@ -79,7 +71,6 @@ func newOpener[T any](op *engine.Op, format Format[T], consumers []any) opener {
 		opened.close = r.Close
 		return opened, nil
 	}
-	return opener{open}
 }
 
 // A chunk ends at the first of these limits. Its duration includes that of the fused downstream transforms.

@@ -48,9 +48,20 @@ func writeSampleLines(t *testing.T) (lines []string) {
 	return lines
 }
 
-// The sample has a queue with a file that is partly read.
+// Each sample has a queue with a file that is partly read. Only the second counts the rows before its position.
+const (
+	uncountedSample = "testdata/readall.zip"
+	countedSample   = "testdata/readallrows.zip"
+)
+
 func TestAStoredQueueOfReadAllResumes(t *testing.T) {
-	path := enterEmptyDirectory(t, "testdata/readall.zip")
+	for _, sample := range []string{uncountedSample, countedSample} {
+		t.Run(filepath.Base(sample), func(t *testing.T) { resumeReadAll(t, sample) })
+	}
+}
+
+func resumeReadAll(t *testing.T, sample string) {
+	path := enterEmptyDirectory(t, sample)
 	lines := writeSampleLines(t)
 	build := func(names model.PCollection[pair]) model.PCollection[string] {
 		return transforms.Map(textio.ReadAll(transforms.Keys(names), textio.Options{}), func(line model.KV[string, string]) string {
@@ -76,7 +87,12 @@ func TestAStoredQueueOfReadAllResumes(t *testing.T) {
 }
 
 func TestAStoredQueueOfReadAllGetsFailedFiles(t *testing.T) {
-	path := enterEmptyDirectory(t, "testdata/readall.zip")
+	t.Run("uncounted", func(t *testing.T) { failResumedFile(t, uncountedSample, files.UnknownRows) })
+	t.Run("counted", func(t *testing.T) { failResumedFile(t, countedSample, linesRead) })
+}
+
+func failResumedFile(t *testing.T, sample string, wantRows int64) {
+	path := enterEmptyDirectory(t, sample)
 	lines := writeSampleLines(t)
 	build := func(names model.PCollection[pair]) model.PCollection[string] {
 		var failed files.FailedFiles
@@ -98,7 +114,7 @@ func TestAStoredQueueOfReadAllGetsFailedFiles(t *testing.T) {
 	if err := os.WriteFile("lines", []byte("replaced\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	resume(fmt.Sprint("lines ", files.UnknownRows))
+	resume(fmt.Sprint("lines ", wantRows))
 }
 
 // The sample has the lanes of an open partition, whose only row is committed.

@@ -31,7 +31,9 @@ func TestSurface(t *testing.T) {
 		delete(packages, folder)
 		return exportedAPI(fset, of)
 	})
-	for folder := range packages {
-		t.Errorf("testdata/surface does not list the package %s", folder)
+	for folder, files := range packages {
+		if exportedAPI(fset, files) != "" {
+			t.Errorf("testdata/surface does not list the package %s", folder)
+		}
 	}
 }

@@ -206,7 +206,8 @@ func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, 
 }
 
 // FillWrapped reads a batch from the wrapped [Filler] and assigns its timestamps.
-// The engine calls it only while [readerForwarder.Fills] returns true. The values are a []T, at least as long as times.
+// The engine calls it only while the method Fills of readerForwarder returns true. The values are a []T, at least as long
+// as times.
 func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, values any, times []model.Timestamp) (int, Status, error) {
 	vs := values.([]T)[:len(times):len(times)]
 	n, status, err := r.filler.Fill(ctx, vs, times)

@@ -23,7 +23,7 @@ var (
 )
 
 // randomCaseCount returns the number of random cases to generate.
-func randomCaseCount() int { return thorough.Size(*cases/8, *cases) }
+func randomCaseCount() int { return thorough.Size(*cases/4, *cases) }
 
 // TestEngineAgreesWithReference runs random pipelines over random scripts, in a random scheduling order. It compares
 // the output with that of a brute-force reference implementation.

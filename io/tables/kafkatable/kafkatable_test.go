@@ -34,18 +34,19 @@ func TestPostedEventsAreReadBackInEachFormat(t *testing.T) {
 	defer cluster.Close()
 	registry := srfake.New()
 	defer registry.Close()
-	registry.SeedSchema("protobuf-value", 1, 1, orderSchema(t))
+	registry.SeedSchema("avro-value", 1, 1, sr.Schema{Schema: avroSchema})
+	registry.SeedSchema("protobuf-value", 1, 2, protobufSchema(t))
 
 	table := func(format, options string) string {
 		if format != "json" {
 			options += fmt.Sprintf(", registry_url = '%s'", registry.URL())
 		}
-		return fmt.Sprintf(`CREATE TABLE %[1]s_orders (shop text, cents bigint)
+		return fmt.Sprintf(`CREATE TABLE %[1]s_orders (shop text NOT NULL, cents bigint NOT NULL)
 			WITH (connector = 'kafka', brokers = '%[2]s', topic = '%[1]s', format = '%[1]s'%[3]s);`, format, cluster.ListenAddrs()[0], options)
 	}
 	formats := []string{"json", "avro", "protobuf"}
 
-	script := "CREATE TABLE posted (shop text, cents bigint) WITH (connector = 'http', listen = '127.0.0.1:0');"
+	script := "CREATE TABLE posted (shop text NOT NULL, cents bigint NOT NULL) WITH (connector = 'http', listen = '127.0.0.1:0');"
 	for _, format := range formats {
 		script += table(format, "") + "INSERT INTO " + format + "_orders SELECT * FROM posted;"
 	}
@@ -65,7 +66,10 @@ func TestPostedEventsAreReadBackInEachFormat(t *testing.T) {
 	}
 }
 
-func orderSchema(t *testing.T) sr.Schema {
+const avroSchema = `{"type": "record", "name": "Order",
+	"fields": [{"name": "shop", "type": "string"}, {"name": "cents", "type": "long"}]}`
+
+func protobufSchema(t *testing.T) sr.Schema {
 	const text = `syntax: "proto3" message_type {name: "Order"
 		field {name: "shop" number: 1 type: TYPE_STRING}
 		field {name: "cents" number: 2 type: TYPE_INT64}}`

@@ -12,16 +12,13 @@ import (
 )
 
 type (
-	roomSetting struct {
-		Hour int
-		Room string
-		Max  float64
-	}
 	roomReading struct {
 		Hour    int
 		Room    string
 		Degrees float64
 	}
+	// A roomSetting is the highest permitted reading from its hour on.
+	roomSetting roomReading
 )
 
 // A thermostat reports the readings that exceed the latest setting of their room.
@@ -30,7 +27,7 @@ type thermostat struct{ limit state.Value[float64] }
 func (t thermostat) Cells() []state.Cell { return []state.Cell{t.limit} }
 
 func (t thermostat) ProcessLeft(_ context.Context, e *transforms.Keyed[string, roomSetting], _ transforms.Output[string]) error {
-	t.limit.Set(e, e.Value.Max)
+	t.limit.Set(e, e.Value.Degrees)
 	return nil
 }
 

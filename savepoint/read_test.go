@@ -102,7 +102,7 @@ func allForms(in model.PCollection[int]) {
 // TestSpilledStateIsReadCompletely reads spilled state both as typed values and as JSON, and compares it with the
 // values computed from the input.
 func TestSpilledStateIsReadCompletely(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it needs a large state")
+	thorough.SkipUnlessFull(t, "it needs a large state")
 	const end = 6000
 	var from *savepoint.Savepoint
 	for restore, n := "", 2000; n <= end; n += 2000 { // each restart adds to the journals

@@ -13,7 +13,7 @@ import (
 
 // With this many keys per task, operators prefetch state for upcoming elements. Some keys are evicted in the meantime.
 func TestManyKeysKeepTheirOwnSums(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "prefetching needs a large input")
+	thorough.SkipUnlessFull(t, "prefetching needs a large input")
 	d := randomKeySource{n: 100_000, keys: 50_000}
 	sum, squares := map[int64]int64{}, map[int64]int64{}
 	for k, n := range d.want() {

@@ -136,7 +136,7 @@ func TestABacklogWaitsUntilItsTableHasCaughtUp(t *testing.T) {
 }
 
 func TestAQuietSideInputDoesNotHoldBackWindows(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it simulates hours of bundles")
+	thorough.SkipUnlessFull(t, "it simulates hours of bundles")
 	const hour = 3600
 	for name, input := range map[string]func(*model.Pipeline) rows{
 		"unbounded": func(p *model.Pipeline) rows { return numbers(p, rowFeed(hour, hour+8, 0, true)) },

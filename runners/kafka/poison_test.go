@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/runners/restart"
@@ -81,6 +82,7 @@ func checkQuarantine(t *testing.T, picky func(model.PCollection[int64]) model.PC
 }
 
 func TestWorkerLearnsOfItsCommitDespiteAUserError(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for the retries of the client")
 	w := newKafkaTestEnv(t, kafka3()) // in Kafka 3, Produce requests identify topics by name
 	w.feed.each = 200
 	w.feed.release(1) // only the first bad element

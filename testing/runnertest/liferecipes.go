@@ -21,7 +21,7 @@ type recipe struct {
 }
 
 var allRecipes = []recipe{
-	{"Lookup", true, func(sales, prices rows) []rows {
+	{"Lookup", false, func(sales, prices rows) []rows {
 		priced := multiplyBy(sales, transforms.Table(prices))
 		return []rows{priced, sumIn(windowing.Fixed{Size: time.Hour}, priced)}
 	}},
@@ -58,7 +58,7 @@ var allRecipes = []recipe{
 		})
 		return asText(transforms.Filter(transforms.EachPane(onTime), func(r row) bool { return r != row{} }))
 	}},
-	{"LongRides", true, func(events, _ rows) []rows { return asText(recipes.LongRides(rideEvents(events))) }},
+	{"LongRides", false, func(events, _ rows) []rows { return asText(recipes.LongRides(rideEvents(events))) }},
 	{"PerMinute", false, func(events, _ rows) []rows {
 		durations := transforms.Map(events, func(r row) model.KV[string, time.Duration] { return model.KVOf(r.Key, time.Duration(r.Value)) })
 		return asText(recipes.PerMinute(durations))
@@ -68,7 +68,7 @@ var allRecipes = []recipe{
 			return model.KVOf(r.Key, recipes.Purchase{Category: "tea", Cents: r.Value, PlacedAt: second(r.Value).Time()})
 		})))
 	}},
-	{"RidesAndFares", true, func(events, updates rows) []rows {
+	{"RidesAndFares", false, func(events, updates rows) []rows {
 		fares := transforms.Map(updates, func(r row) recipes.Fare { return recipes.Fare{Ride: r.Key, Cents: r.Value} })
 		paid, unpaid, stray := recipes.RidesAndFares(rideEvents(events), fares)
 		return slices.Concat(asText(paid), asText(unpaid), asText(stray))
@@ -76,7 +76,7 @@ var allRecipes = []recipe{
 	{"Spending", false, func(events, _ rows) []rows { return asText(recipes.Spending(events)) }},
 	{"Today", false, func(events, _ rows) []rows { return asText(recipes.Today(events, time.UTC)) }},
 	{"TopTen", false, func(events, _ rows) []rows { return asText(recipes.TopTen(transforms.Keys(events))) }},
-	{"Turnover", true, func(events, updates rows) []rows {
+	{"Turnover", false, func(events, updates rows) []rows {
 		sales := transforms.Map(events, func(r row) recipes.Sale { return recipes.Sale{Product: r.Key, Pieces: r.Value} })
 		prices := transforms.Map(updates, func(r row) recipes.Price { return recipes.Price{Product: r.Key, Cents: r.Value} })
 		return asText(recipes.Turnover(sales, prices))

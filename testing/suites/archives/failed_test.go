@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/millrace/millrace/internal/testutil/archivejob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/util/outage"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/files"
@@ -332,7 +333,7 @@ func TestTheCountOfRowsSurvivesCrashes(t *testing.T) {
 			if got := valuesOf(streamtest.Collect(t, build(new(model.Pipeline)))); len(got) != 1 || got[0].Rows != 20 {
 				t.Errorf("got %+v, want a failure after 20 rows", got)
 			}
-			simulate.Run(t, func(p *model.Pipeline) { simulate.Output(build(p)) }, simulate.Seeds(20))
+			simulate.Run(t, func(p *model.Pipeline) { simulate.Output(build(p)) }, simulate.Seeds(thorough.Size(5, 20)))
 		})
 	}
 }

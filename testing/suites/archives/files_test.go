@@ -13,6 +13,7 @@ import (
 	_ "gocloud.dev/blob/memblob"
 
 	"github.com/millrace/millrace/internal/testutil/archivejob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/folders"
@@ -67,7 +68,7 @@ func TestAllFormatsOnDiskAndInBuckets(t *testing.T) {
 			want = append(want, model.KVOf(dir+"[c]", r), model.KVOf(dir+"j", r), model.KVOf(dir+"p.parquet", r))
 		}
 		streamtest.Collect(t, read(new(model.Pipeline))).Want(t, want...)
-		simulate.Run(t, func(p *model.Pipeline) { simulate.Output(read(p)) }, simulate.Seeds(20))
+		simulate.Run(t, func(p *model.Pipeline) { simulate.Output(read(p)) }, simulate.Seeds(thorough.Size(5, 20)))
 	}
 }
 
@@ -76,7 +77,7 @@ func TestAnUpgradeCanCollectBadRows(t *testing.T) {
 	check(t, os.WriteFile("good", []byte("N\n1\n2\n3\n4\n5\n6\n7\n8\n"), 0o666))
 	simulate.Run(t, func(p *model.Pipeline) {
 		simulate.Output(csvio.ReadAll(transforms.Create(p, "good"), csvio.Options[row]{}))
-	}, simulate.Seeds(20), simulate.Upgrade(func(p *model.Pipeline) {
+	}, simulate.Seeds(thorough.Size(5, 20)), simulate.Upgrade(func(p *model.Pipeline) {
 		var bad csvio.BadRows
 		simulate.Output(csvio.ReadAll(transforms.Create(p, "good"), csvio.Options[row]{}, bad.To()))
 	}))

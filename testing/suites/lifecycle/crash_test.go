@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -211,7 +212,7 @@ func TestKilledProcessesAreExactlyOnce(t *testing.T) {
 	}
 	input := filepath.Join(t.TempDir(), "in")
 	writeCrashInput(t, input, linesForKills())
-	for name := range crashPipelines {
+	for _, name := range thorough.Sample(3, slices.Sorted(maps.Keys(crashPipelines))) {
 		t.Run(name, func(t *testing.T) {
 			folder := t.TempDir()
 			if err := os.Symlink(input, filepath.Join(folder, "in")); err != nil {

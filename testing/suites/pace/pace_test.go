@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/pace"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 )
@@ -121,7 +122,8 @@ func (s subject) finalResults(t *testing.T, in schedule) map[string]int {
 }
 
 func TestVariationsReportNoBuiltInTransform(t *testing.T) {
-	for _, s := range slices.Concat(windowSubjects, keyedSubjects, joinSubjects, tableSubjects, listedSubjects, sqlSubjects) {
+	subjects := slices.Concat(windowSubjects, keyedSubjects, joinSubjects, tableSubjects, listedSubjects, sqlSubjects)
+	for _, s := range thorough.Sample(8, subjects) {
 		t.Run(s.name, func(t *testing.T) {
 			for seed := range max(1, *seeds/4) {
 				events := randomEvents(rand.New(rand.NewPCG(seed, 0)))

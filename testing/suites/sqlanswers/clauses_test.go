@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // clauseTables returns several versions of the tables a, b and c. In the last version, they are empty.
@@ -34,6 +36,10 @@ func TestClausesEqualPostgreSQL(t *testing.T) {
 		}
 	}
 	versions := clauseTables()
+	tableForms := [][3]form{{asFile, asFile, asFile}, {asChangelog, asChangelog, asChangelog}, {asStream, asStream, asStream}, {asStream, asFile, asChangelog}}
+	if thorough.Quick() {
+		tableForms = tableForms[3:]
+	}
 	var lines []string
 	for _, line := range storedLines(t, "testdata/clauses.txt", &lines) {
 		if line == "" || strings.HasPrefix(line, "--") {
@@ -49,7 +55,7 @@ func TestClausesEqualPostgreSQL(t *testing.T) {
 		}
 		lines = append(lines, both+" => "+digest)
 
-		for _, forms := range [][3]form{{asFile, asFile, asFile}, {asChangelog, asChangelog, asChangelog}, {asStream, asStream, asStream}, {asStream, asFile, asChangelog}} {
+		for _, forms := range tableForms {
 			got, err := ownAnswers(ours, versions, forms)
 			if err != nil || digestOf(got) != digest {
 				t.Errorf("tables as %v: error %v\n%s\ngot:\n%s\nwant:\n%s", forms, err, ours, got, want)

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/testutil/onkafka"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/streamsql"
@@ -74,7 +75,7 @@ func overInWindows(p *model.Pipeline, budget int64) model.PCollection[string] {
 func TestLargePartitionsOfWindowsSurviveCrashes(t *testing.T) {
 	inMemory := func(p *model.Pipeline) { simulate.Output(overInWindows(p, 0)) }
 	external := func(p *model.Pipeline) { simulate.Output(overInWindows(p, tinyBudget)) }
-	simulate.Run(t, inMemory, simulate.Upgrade(external), simulate.Seeds(20))
+	simulate.Run(t, inMemory, simulate.Upgrade(external), simulate.Seeds(thorough.Size(5, 20)))
 }
 
 func TestLargePartitionsOfWindowsOnKafka(t *testing.T) {

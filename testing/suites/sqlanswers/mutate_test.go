@@ -22,7 +22,7 @@ func TestMutatedQueriesDoNotPanic(t *testing.T) {
 		corpus = append(corpus, tokenPattern.FindAllString("SELECT "+line, -1))
 	}
 	ran := 0
-	for seed := *first; seed < *first+10**queries; seed++ {
+	for seed := *first; seed < *first+10*queryCount(); seed++ {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 2))}
 		tables := []*table{g.table("a"), g.table("b"), g.table("c")}
 		generated, _ := inDialects(g.query(g.types(), g.IntN(2)))

@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/internal/sql/spill"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/value"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/simulate"
 	"github.com/millrace/millrace/transforms"
@@ -29,9 +30,11 @@ import (
 
 var (
 	rewrite = flag.Bool("rewrite", false, "store the answers of PostgreSQL in testdata")
-	queries = flag.Uint64("queries", 300, "the number of generated queries; more than the default needs a server")
+	queries = flag.Uint64("queries", 0, "the number of generated queries; 0 means the 300 with stored answers, or a sample; more need a server")
 	first   = flag.Uint64("seed", 0, "the seed of the first generated query; another needs a server")
 )
+
+func queryCount() uint64 { return cmp.Or(*queries, thorough.Size[uint64](40, 300)) }
 
 // connect returns a connection to the server, or nil if there is none.
 func connect(t *testing.T) *pgconn.PgConn { return connectTo(t, "") }
@@ -189,11 +192,11 @@ func TestGeneratedQueriesEqualPostgreSQL(t *testing.T) {
 		if _, _, err := ask(t, conn, fmt.Sprintf("CREATE TEMP TABLE a (%s); CREATE TEMP TABLE b (%[1]s); CREATE TEMP TABLE c (%[1]s)", definition)); err != nil {
 			t.Fatal(err)
 		}
-	} else if *first+*queries > uint64(len(stored)) {
+	} else if *first+queryCount() > uint64(len(stored)) {
 		t.Skip("set MILLRACE_POSTGRES to a connection URL to run queries without stored answers")
 	}
 	compared, withRows := 0, 0
-	for seed := *first; seed < *first+*queries; seed++ {
+	for seed := *first; seed < *first+queryCount(); seed++ {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 1))}
 		tables := []*table{g.table("a"), g.table("b"), g.table("c")}
 		ours, theirs := inDialects(g.query(g.types(), 1+g.IntN(2)))

@@ -34,10 +34,10 @@ func (g *generator) pattern(depth int) (s string) {
 func TestGeneratedPatternsEqualPostgreSQL(t *testing.T) {
 	conn, digests := connect(t), []string(nil)
 	stored := storedLines(t, "testdata/patterns.txt", &digests)
-	if conn == nil && *first+*queries > uint64(len(stored)) {
+	if conn == nil && *first+queryCount() > uint64(len(stored)) {
 		t.Skip("set MILLRACE_POSTGRES to a connection URL to run patterns without stored answers")
 	}
-	for seed := *first; seed < *first+*queries; seed++ {
+	for seed := *first; seed < *first+queryCount(); seed++ {
 		g, rows := &generator{Rand: rand.New(rand.NewPCG(seed, 2))}, []string(nil)
 		for range 10 {
 			pattern := g.pattern(g.IntN(3))

@@ -12,13 +12,14 @@ import (
 	sqlrewrite "github.com/millrace/millrace/internal/sql/rewrite"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // A rewrite rule must not change results, so a query has PostgreSQL's stored answer without it too.
 func TestGeneratedQueriesDoNotNeedRewriteRules(t *testing.T) {
 	stored := readLines(t, "testdata/generated.txt")
 	rules := sqlrewrite.Rules()
-	for seed := *first; seed < min(*first+*queries, uint64(len(stored))); seed++ {
+	for seed := *first; seed < min(*first+queryCount(), uint64(len(stored))); seed++ {
 		if stored[seed] == "rejected" {
 			continue
 		}
@@ -39,7 +40,7 @@ func TestGeneratedQueriesDoNotNeedRewriteRules(t *testing.T) {
 func TestTransientPlansEqualPostgreSQL(t *testing.T) {
 	stored := readLines(t, "testdata/generated.txt")
 	rules := slices.Concat(sqlrewrite.TransientRules(), sqlrewrite.Rules())
-	for seed := *first; seed < min(*first+*queries, uint64(len(stored))); seed++ {
+	for seed := *first; seed < min(*first+queryCount(), uint64(len(stored))); seed++ {
 		if stored[seed] == "rejected" {
 			continue
 		}
@@ -77,7 +78,8 @@ func transientSession(g *generator, tables []*table, disabled []sqlrewrite.Rule)
 func TestTransientPlansOfManyJoinsEqualStoredPlans(t *testing.T) {
 	rules := sqlrewrite.TransientRules()
 	withRows := uint64(0)
-	for seed := *first; seed < *first+*queries; seed++ {
+	count := queryCount() / thorough.Size[uint64](3, 1) // each query is slow
+	for seed := *first; seed < *first+count; seed++ {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 2))}
 		sql := g.manyJoins()
 		want, err := answerIn(script.New(), sql, 1)
@@ -94,7 +96,7 @@ func TestTransientPlansOfManyJoinsEqualStoredPlans(t *testing.T) {
 			}
 		}
 	}
-	if 3*withRows < *queries {
+	if 3*withRows < count {
 		t.Errorf("only %d results have rows, so they show little", withRows)
 	}
 }
@@ -147,7 +149,7 @@ func (g *generator) manyJoins() string {
 
 func TestTheLatestPlansOfFilesAndChangingTablesEqualPostgreSQL(t *testing.T) {
 	stored := readLines(t, "testdata/generated.txt")
-	for seed := *first; seed < min(*first+*queries, uint64(len(stored))); seed++ {
+	for seed := *first; seed < min(*first+queryCount(), uint64(len(stored))); seed++ {
 		if stored[seed] == "rejected" {
 			continue
 		}

@@ -109,7 +109,7 @@ func TestAnEditedTimeZoneIsRefused(t *testing.T) {
 }
 
 func TestARestoreRefusesEditedSQL(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it starts many processes")
+	thorough.SkipUnlessFull(t, "it starts many processes")
 	t.Parallel()
 	const before = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const after = "SELECT shop, sum(cents) FROM t WHERE cents > 150 GROUP BY shop"

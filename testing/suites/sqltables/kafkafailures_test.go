@@ -32,7 +32,7 @@ func withFailingRow(t *testing.T) application {
 }
 
 func TestAFailingRowEndsAKafkaJobUntilItIsCorrected(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it waits until a failing row is final")
+	thorough.SkipUnlessFull(t, "it waits until a failing row is final")
 	t.Parallel()
 	a := withFailingRow(t)
 	a.start(sharesQuery, "-restart", "none").Fails("division by zero", "id=2", "correct the row in its source")
@@ -148,7 +148,7 @@ func TestFailingRowsMoveWithTheirKeyGroups(t *testing.T) {
 }
 
 func TestWorkersQuarantineOnlyTheRowsThatKeepFailing(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it waits until a failing row is final")
+	thorough.SkipUnlessFull(t, "it waits until a failing row is final")
 	t.Parallel()
 	a := application{cluster: newCluster(t)}
 	a.produce(`1|{"shop": "a", "cents": 100, "items": 0}`, `2|{"shop": "a", "cents": 8, "items": 0}`)

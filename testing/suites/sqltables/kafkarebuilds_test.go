@@ -32,7 +32,7 @@ func timedRow(id int, shop string, cents, minute int) string {
 }
 
 func TestAnUpgradeRebuildsAnAggregateWithoutKeys(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
+	thorough.SkipUnlessFull(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const sum = "SELECT 'all', sum(cents) FROM t"
 	const largest = "SELECT shop, cents FROM t WHERE cents >= (SELECT max(cents) FROM t"
@@ -58,7 +58,7 @@ func TestAnUpgradeRebuildsAnAggregateWithoutKeys(t *testing.T) {
 
 // The sink has no record of the results of windows, so it cannot be corrected.
 func TestAnUpgradeRefusesAnEditThatItCannotRebuild(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it starts a process for each step of an upgrade")
+	thorough.SkipUnlessFull(t, "it starts a process for each step of an upgrade")
 	t.Parallel()
 	const windows = "SELECT 'w' || shop, sum(cents) FROM TUMBLE(e, at, INTERVAL '10' MINUTE) GROUP BY shop, window_start UNION ALL "
 	for name, end := range map[string]string{"with keys": " GROUP BY shop", "without keys": ""} {

@@ -152,7 +152,7 @@ func TestAnUpgradeIsAbandoned(t *testing.T) {
 }
 
 func TestEditsOfAQueryOverATableAreRefused(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it starts many processes")
+	thorough.SkipUnlessFull(t, "it starts many processes")
 	t.Parallel()
 	const sums = "SELECT shop, sum(cents) FROM t GROUP BY shop"
 	const joined = "SELECT l.shop, sum(r.cents) FROM t l JOIN t r ON l.id = r.id"

@@ -15,7 +15,7 @@ import (
 )
 
 func TestAResultThatExceedsItsTopicIsQuarantined(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it starts many processes")
+	thorough.SkipUnlessFull(t, "it starts many processes")
 	t.Parallel()
 	for _, setup := range []string{"direct", "workers", "workers of another cluster", "workers with a small quarantine topic"} {
 		for _, mode := range []struct{ name, key, rows, laterRows, effect string }{

@@ -69,7 +69,7 @@ func awaitSeats(job *sqljob.Job, want string) {
 }
 
 func TestRowsShareADeclaredKeyWithinATransaction(t *testing.T) {
-	thorough.SkipUnlessEnabled(t, "it starts many processes")
+	thorough.SkipUnlessFull(t, "it starts many processes")
 	t.Parallel()
 	for changes, want := range map[string]string{
 		"1:a>b 2:b>":              "b1",

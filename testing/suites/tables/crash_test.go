@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/simulate"
 	"github.com/millrace/millrace/transforms"
@@ -30,7 +31,7 @@ func TestJoinsSurviveCrashesAndSpilling(t *testing.T) {
 		t.Run(j.name, func(t *testing.T) {
 			simulate.Run(t, func(p *model.Pipeline) {
 				simulate.Output(j.build(randomTable(p, shape{15, 4, 5}, 50, 1), randomTable(p, shape{12, 3, 5}, 40, 2)), simulate.Rows)
-			}, simulate.Seeds(6))
+			}, simulate.Seeds(thorough.Size(2, 6)))
 		})
 	}
 }
@@ -38,7 +39,7 @@ func TestJoinsSurviveCrashesAndSpilling(t *testing.T) {
 func TestAggregatesOfLargeGroupsSurviveCrashesAndSpilling(t *testing.T) {
 	simulate.Run(t, func(p *model.Pipeline) {
 		simulate.Output(transforms.CombinePerKey(randomTable(p, shape{150, 1, 900}, 520, 3), transforms.Max), simulate.Rows)
-	}, simulate.Seeds(12))
+	}, simulate.Seeds(thorough.Size(3, 12)))
 }
 
 // The trigger lets checkpoints and evictions fall between a change and its pane.
@@ -49,7 +50,7 @@ func TestAJoinWithPendingChangesSurvivesCrashesAndSpilling(t *testing.T) {
 			simulate.Run(t, func(p *model.Pipeline) {
 				left, right := randomTable(p, shape{15, 2, 5}, 60, 1), randomTable(p, shape{12, 2, 5}, 50, 2)
 				simulate.Output(j.build(transforms.Window(left, w), transforms.Window(right, w)), simulate.Rows)
-			}, simulate.Seeds(8))
+			}, simulate.Seeds(thorough.Size(2, 8)))
 		}
 	}
 }
@@ -64,5 +65,5 @@ func TestASumOfAForeignKeyJoinSurvivesCrashesAndSpilling(t *testing.T) {
 		byRegion := transforms.Map(joined, func(r row) row { return model.KVOf(r.Value, r.Key) })
 		simulate.Output(transforms.CombinePerKey(byRegion, transforms.Sum), simulate.Rows)
 		simulate.Output(byValue(orders, customers), simulate.Rows)
-	}, simulate.Seeds(10))
+	}, simulate.Seeds(thorough.Size(2, 10)))
 }

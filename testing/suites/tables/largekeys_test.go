@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/simulate"
@@ -116,11 +117,12 @@ func TestLargeKeysSurviveCrashesAndSpilling(t *testing.T) {
 		simulate.Output(transforms.LatestRow(large), simulate.Rows)
 		simulate.Output(byValue(large, randomTable(p, shape{20, 30, 9}, 40, 4)), simulate.Rows)
 		simulate.Output(sessionMaxima(randomTable(p, shape{150, 1, 900}, 400, 5), 40*time.Microsecond), simulate.Rows)
-	}, simulate.Seeds(10))
+	}, simulate.Seeds(thorough.Size(2, 10)))
 }
 
 // Loading the right side is cheap, so the changes of the left row arrive in full batches.
 func TestAJoinDoesNotHoldThePairsOfAWholeBatch(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large state")
 	const partners, changes = 20_000, 100
 	var p model.Pipeline
 	var input []upsert
@@ -201,7 +203,7 @@ func TestSlidingWindowsWithEarlyPanesSurviveCrashesAndSpilling(t *testing.T) {
 		w := model.WindowingStrategy{Windows: windowing.Sliding{Size: 10 * time.Second, Every: time.Second},
 			Trigger: triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: time.Millisecond}}, Panes: model.Retracting}
 		simulate.Output(transforms.CombinePerKey(transforms.Window(transforms.Read(p, simulate.Stream[row]{Events: events}), w), transforms.Sum), simulate.Rows)
-	}, simulate.Seeds(10))
+	}, simulate.Seeds(thorough.Size(2, 10)))
 }
 
 func keyedBy(table rows, keys int64) rows {

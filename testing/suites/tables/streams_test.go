@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	tr "github.com/millrace/millrace/transforms"
@@ -125,7 +126,8 @@ func sums[N tr.Number](c model.PCollection[model.KV[int64, tr.Pair[N, N]]]) *str
 // Predicates that always read the partial match are called for every one. Those that do not must find the same matches.
 func TestMatchPatternWithManyPartialMatches(t *testing.T) {
 	matches := 0
-	for seed := range uint64(200) {
+	seeds := thorough.Size(40, 200)
+	for seed := range uint64(seeds) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var p model.Pipeline
 		in, _ := randomStream(&p, r, 500, 0)
@@ -157,7 +159,7 @@ func TestMatchPatternWithManyPartialMatches(t *testing.T) {
 			t.Errorf("seed %d:\n got %v\nwant %v", seed, got, want)
 		}
 	}
-	if matches < 1000 {
+	if matches < 5*seeds {
 		t.Errorf("only %d matches were compared", matches)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -79,6 +80,7 @@ func keysAfter(t *testing.T, c direct.Checkpoints, lateness, until int64) int {
 }
 
 func TestDeletedKeysLeaveTheStoredState(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large state")
 	type run struct{ lateness, until, keys int64 }
 	for name, runs := range map[string][]run{
 		"one run":         {{10_000, 24_999, 5_000}},

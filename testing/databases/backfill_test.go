@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/pgio"
 	"github.com/millrace/millrace/io/sqlio"
@@ -200,7 +201,7 @@ func TestSourcesOfKilledProcessesReadEachRowOnce(t *testing.T) {
 			db.exec(t, "DELETE FROM sums")
 			return os.WriteFile(filepath.Join(dir, "database"), []byte(db.driver+" "+db.dsn), 0o600)
 		}
-		program.Test(t, *kills)
+		program.Test(t, thorough.Size(2, *kills))
 	})
 }
 

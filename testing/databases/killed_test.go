@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -45,13 +46,13 @@ var inserts = killtest.Program{
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, inserts, backfill)) }
 
 func TestRowsOfKilledProcessesAreThereOnce(t *testing.T) {
-	t.Run("SQLite", func(t *testing.T) { inserts.Test(t, *kills) })
+	t.Run("SQLite", func(t *testing.T) { inserts.Test(t, thorough.Size(2, *kills)) })
 	t.Run("PostgreSQL", func(t *testing.T) {
 		onServer := inserts
 		onServer.Prepare = func(folder string) error {
 			return errors.Join(inserts.Prepare(folder), os.WriteFile(filepath.Join(folder, "url"), []byte(newSchema(t)), 0o600))
 		}
-		onServer.Test(t, *kills)
+		onServer.Test(t, thorough.Size(2, *kills))
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 )
@@ -21,6 +22,7 @@ func (c *countedText) Scan(value any) error {
 }
 
 func TestAPageOfLongRowsEndsEarly(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large table")
 	type document struct {
 		ID   int
 		Body countedText

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -87,6 +88,7 @@ func TestLookupFollowsTheTable(t *testing.T) {
 }
 
 func TestLookupOfTheDefaultMaximumSize(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large table")
 	everyRunner(t, func(t *testing.T, r starter) {
 		p, size := new(model.Pipeline), new(atomic.Int64)
 		prices := sqlio.Lookup(p, newDatabase(t, "sqlite").DB, product, sqlio.LookupOptions{

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -99,7 +100,7 @@ func TestMirrorRestoresAnOverwrittenRow(t *testing.T) {
 			mirrorSeats(toSeatedRows(transforms.LatestPerKey(transforms.Window(c, s))), db, early)
 		},
 	} {
-		for _, early := range []bool{false, true} {
+		for _, early := range thorough.Sample(2, []bool{true, false}) {
 			t.Run(fmt.Sprintf("%s/early checkpoint=%v", name, early), func(t *testing.T) {
 				seatDatabases(t, func(t *testing.T, db testDatabase) {
 					db.exec(t, "CREATE TABLE moves (id INT PRIMARY KEY, person INT, seat INT)")

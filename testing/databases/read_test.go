@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/sqlio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -41,7 +42,7 @@ func TestReadSatisfiesTheSourceContract(t *testing.T) {
 
 func TestKeysOfEveryTypeSurviveAPosition(t *testing.T) {
 	everyDialect(t, func(t *testing.T, db testDatabase) {
-		for i, c := range []struct{ kind, values string }{
+		for i, c := range thorough.Sample(3, []struct{ kind, values string }{
 			{db.pick("DATETIME", "TIMESTAMPTZ", "DATETIME(6)"), "'2024-03-01 10:00:00'|'2024-03-01 10:00:00.000001'|'2024-03-01 10:00:00.5'"},
 			{"DATE", "'2024-02-28'|'2024-02-29'|'2024-03-01'"},
 			{"DECIMAL(19, 0)", "9007199254740992|9007199254740993|9007199254740994"},
@@ -50,7 +51,7 @@ func TestKeysOfEveryTypeSurviveAPosition(t *testing.T) {
 			{db.pick("BLOB", "BYTEA", "VARBINARY(4)"), db.pick("x'00'|x'ff'|x'fffe'", `'\x00'|'\xff'|'\xfffe'`, "x'00'|x'ff'|x'fffe'")},
 			{db.pick("TEXT", "UUID", "CHAR(36)"), "'f0000000-0000-4000-8000-000000000001'|'00000000-0000-4000-8000-000000000002'|'a0000000-0000-4000-8000-000000000003'"},
 			{db.pick("INT", "NUMERIC", "BIGINT UNSIGNED"), db.pick("1|2|3", "1|2.50|'Infinity'", "1|18446744073709551614|18446744073709551615")},
-		} {
+		}) {
 			t.Run(c.kind, func(t *testing.T) {
 				table := fmt.Sprint("keys", i)
 				db.exec(t, fmt.Sprintf("CREATE TABLE %s (id INT, k %s PRIMARY KEY)", table, c.kind))
@@ -134,11 +135,11 @@ func TestCursorsDoNotDependOnSessionSettings(t *testing.T) {
 		}
 		return sqlio.ReadOptions{Query: "SELECT * FROM keys -- " + kind, Key: []string{"k"}, PageRows: 1}
 	}
-	for _, c := range [][2]string{
+	for _, c := range thorough.Sample(3, [][2]string{
 		{"timestamptz", times}, {"moment", times}, {"date", "'0044-03-15 BC'|'2024-01-02'|'2024-02-01'"},
 		{"float8", "0.3|0.30000000000000004|'NaN'"}, {"float4", "1.0000001|1.0000002|'-Infinity'"},
 		{citext, "'a'|'B'|'c'"}, {"email", "'a'|'B'|'c'"}, {"mood", "'sad'|'ok'|'glad'"}, {"temper", "'sad'|'ok'|'glad'"}, {"bit(2)", "'00'|'01'|'10'"},
-	} {
+	}) {
 		t.Run(c[0], func(t *testing.T) {
 			opts := create(t, c[0], c[1])
 			for _, opts.Key = range [][]string{{"k"}, {"tie", "k", "id"}} {

@@ -6,8 +6,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-
-	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 var all = flag.Bool("all", false, "run all tests that can run on Prism, which takes some minutes")
@@ -26,7 +24,7 @@ func TestRandomPipelines(t *testing.T) {
 // TestSuites reruns tests written for the direct runner on Prism.
 func TestSuites(t *testing.T) {
 	suites := []suite{{"./testing/suites/dataflowpaper", "-"}}
-	if thorough.Full() {
+	if *all || os.Getenv("MILLRACE_THOROUGH") == "1" { // this module imports no internal package
 		suites = append(suites, suite{"./runners/distributed", "-"})
 	}
 	if *all {

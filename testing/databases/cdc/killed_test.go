@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/testutil/waiting"
 	"github.com/millrace/millrace/io/pgio"
 	"github.com/millrace/millrace/io/textio"
@@ -145,7 +146,7 @@ func TestKilledProgramReadsEachChangeOnce(t *testing.T) {
 		b, _ := json.Marshal(d.Options)
 		return os.WriteFile(filepath.Join(dir, "options"), b, 0o600)
 	}
-	program.Test(t, *kills)
+	program.Test(t, thorough.Size(2, *kills))
 	for _, op := range []string{"snapshot", "update"} {
 		processes, _ := filepath.Glob(filepath.Join(parent, "*", "phase-*-"+op))
 		t.Logf("%d processes checkpointed %s events", len(processes), op)

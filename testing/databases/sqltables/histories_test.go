@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 var (
@@ -58,6 +59,7 @@ func runHistories(t *testing.T, directCount int, run func(setting)) {
 	t.Setenv("GOMAXPROCS", "1")
 	t.Setenv("GOGC", "400")
 
+	directCount = thorough.Size(2, directCount)
 	if *directHistories >= 0 {
 		directCount = *directHistories
 	}

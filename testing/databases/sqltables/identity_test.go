@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testutil/sqljob"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
 // This file checks that an edit of queries keeps a captured table. If MILLRACE_EARLIER_SQL names a program with the flags of
@@ -124,6 +125,7 @@ func TestWideningSendsAnEditedQueryOnlyItsDifferences(t *testing.T) {
 }
 
 func TestWideningSurvivesKillsAndFurtherEdits(t *testing.T) {
+	thorough.SkipUnlessFull(t, "it needs a large table")
 	onEachKindOfSlot(t, func(t *testing.T, j *editedJob) {
 		j.exec("INSERT INTO t SELECT 1, i, 'c', 1 FROM generate_series(11, 50010) i")
 		j.create(sumCents, "a:30 b:40 c:50000")

@@ -50,7 +50,7 @@ type Options struct {
 	Debug direct.Debug
 
 	// StateDir is the directory for state and checkpoints. The job resumes from its newest checkpoint. If it is empty,
-	// state is only in memory, and the job warns about options that need a state directory.
+	// state is only in memory, and flags that need a state directory are refused.
 	StateDir string
 	// StateMemory is the approximate memory budget for state, in bytes; the rest spills to StateDir. 0 means 1 GiB. See
 	// docs/operations/checkpoints.md for what it covers.

@@ -128,6 +128,9 @@ func (g *graph) classify(files []string) changes {
 	for _, file := range files {
 		c.own[file] = true
 		c.imported[file] = true
+		if parent := path.Dir(file); !g.isPackage(parent) {
+			c.own[parent] = true
+		}
 
 		// A file belongs to the nearest package above it, which may embed it. The root package embeds nothing.
 		dir := path.Dir(file)

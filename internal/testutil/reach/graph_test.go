@@ -31,7 +31,7 @@ func exampleGraph(t *testing.T) *graph {
 }
 
 func TestAChangeReachesTheNearestStepsFirst(t *testing.T) {
-	const steps = "members ./cluster\nsweeps ./cluster ./kafka ./engine\npages docs/flink.md ./programs\n"
+	const steps = "members ./cluster\nsweeps ./cluster ./kafka ./engine\npages docs/flink.md ./programs\nmanual docs\n"
 	g := exampleGraph(t)
 	for changed, want := range map[string][]string{
 		"engine/a.go":            {"sweeps engine ./engine ./kafka ./cluster", "members engine ./cluster"},
@@ -42,8 +42,8 @@ func TestAChangeReachesTheNearestStepsFirst(t *testing.T) {
 		"engine/testdata/golden": {"sweeps engine ./engine"},
 		"oracle/a.go":            {"sweeps oracle ./engine"},
 		"main.go":                {"pages . ./programs"},
-		"docs/flink.md":          {"pages docs/flink.md ./docs/flink.md"},
-		"docs/other.md":          nil,
+		"docs/flink.md":          {"pages docs/flink.md ./docs/flink.md", "manual docs ./docs"},
+		"docs/other.md":          {"manual docs ./docs"},
 		"README.md":              nil,
 	} {
 		got, err := g.reachedSteps(steps, []string{changed})

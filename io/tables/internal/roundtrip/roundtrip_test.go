@@ -1,5 +1,6 @@
-// The suite testing/suites/sqltables has the other tests of this package and of the formats.
-package kafkatable_test
+// Package roundtrip tests SQL's Kafka and HTTP connectors in each format; testing/suites/sqltables has their other tests. It
+// is separate because go mod tidy downloads the test dependencies of every package that a user imports.
+package roundtrip
 
 import (
 	"encoding/base64"

@@ -25,6 +25,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/httpio"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
@@ -305,6 +306,7 @@ func (b *stallingBody) Read(p []byte) (int, error) {
 }
 
 func TestTheBytesInFlightAreLimited(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	for _, length := range []int64{4 << 20, -1} {
 		synctest.Test(t, func(t *testing.T) {
 			e := httpio.Source(httpio.Options{})

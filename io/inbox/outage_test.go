@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/internal/util/ctxtime"
 	"github.com/millrace/millrace/io/inbox"
 	"github.com/millrace/millrace/io/message"
@@ -104,6 +105,7 @@ func TestAJobOutlastsAnOutageAndACrashWithinIt(t *testing.T) {
 }
 
 func TestPendingOutputPausesTheSources(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	for _, tolerate := range []int{0, 1000} {
 		inFakeTime(t, func(t *testing.T) {
 			s := newService(t)

@@ -6,10 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
 func TestLongRecordsStayCompressedUntilTheyAreRead(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const records, recordBytes = 40, 500_000
 	for _, codec := range codecs[1:] {
 		var p kmsg.FetchResponseTopicPartition

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners"
@@ -72,6 +73,7 @@ func (b *book) numbers() (list []int) {
 // The service is down for a minute. Checkpoints still complete every second, and the sink commits the earlier
 // responses. State does not grow, because the source is backpressured.
 func TestCheckpointsDoNotWaitForAServiceThatIsDown(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it polls through a long simulated time")
 	forEachAsyncPosition(t, func(t *testing.T, pipeline calling) {
 		const n = 5000
 		var read atomic.Int64

@@ -56,6 +56,7 @@ func runWithClockAheadThenCorrect(t *testing.T, ahead time.Duration, build func(
 // An element arrives while the clock is a year ahead. After the clock is corrected, its timer and its pane still fire
 // on time, a minute after the element.
 func TestTimersSetByAFastClockFireOnTime(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it polls through a long simulated time")
 	synctest.Test(t, func(t *testing.T) {
 		out := runWithClockAheadThenCorrect(t, year, (*timedEventRecorder).build)
 		out.want(t, "a timer after 1m10s", "a pane after 1m10s", "a window after 1m0s")
@@ -67,6 +68,7 @@ type customDelayTrigger struct{ triggers.AfterProcessingTime }
 
 // Each trigger receives an element after ten seconds.
 func TestTriggersOfAClockThatWasAheadFireInTime(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it polls through a long simulated time")
 	minute := triggers.AfterProcessingTime{Delay: time.Minute}
 	for _, tt := range []struct {
 		name    string

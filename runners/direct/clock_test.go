@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -200,6 +201,7 @@ func (b *timedEventRecorder) want(t *testing.T, want ...string) {
 // A job whose clock is a year ahead leaves a checkpoint dated next year. The next job has the correct clock, and must
 // not wait until that date.
 func TestJobResumesFromACheckpointDatedInTheFuture(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it polls through a long simulated time")
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		ahead := newSettableWallClock(year)

@@ -111,6 +111,7 @@ func wantIn(t *testing.T, what, text string, parts ...string) {
 }
 
 func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it polls through a long simulated time")
 	for _, c := range []struct {
 		trouble  faultapp.Fault
 		kind     runners.DiagnosticKind
@@ -185,6 +186,7 @@ func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
 
 // More tasks are the remedy for a slow sink. The watermarks of a backlog must not keep them from working side by side.
 func TestMoreTasksCatchUpDespiteASlowSink(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it polls through a long simulated time")
 	synctest.Test(t, func(t *testing.T) {
 		const tasks = 32 // which can write 160 orders per second, and a minute's backlog in 11.3 s
 		minutes := thorough.Size[int64](1, 10)

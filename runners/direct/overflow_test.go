@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -26,6 +27,7 @@ func expand(c model.PCollection[int64], n int64, onEmit func()) model.PCollectio
 }
 
 func TestTheOutputOfOneElementIsNotHeldInMemory(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const n = 600_000
 	for _, r := range []direct.Runner{{Parallelism: 1, Logger: quietLogger}, {Parallelism: 2, Logger: quietLogger}, checkpointingRunner(vfs.NewMem())} {
 		t.Run(fmt.Sprint(r.Parallelism, r.Checkpoints.Dir), func(t *testing.T) {
@@ -49,6 +51,7 @@ func TestTheOutputOfOneElementIsNotHeldInMemory(t *testing.T) {
 
 // The receivers exceed their memory budget, and so wait for checkpoints that need the blocked senders.
 func TestLargeOutputDoesNotDeadlockWithCheckpoints(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const n = 70_000
 	var p model.Pipeline
 	rows := expand(transforms.Reshuffle(transforms.Create[int64](&p, 1, 2, 3)), n, func() {})

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -72,6 +73,7 @@ func committedSums(b *book) map[keyAtTime]int64 {
 
 // Each job is stopped twice, and resumes with a different parallelism. The memory budget fits a few hundred keys.
 func TestWindowsLargerThanTheirMemory(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	d := randomKeySource{n: scaledTestSize(32_000), keys: 6000}
 	quarter := time.Duration(d.n/4) * time.Microsecond
 	for name, build := range map[string]func(keyedInts) keyedInts{

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -83,6 +84,7 @@ func (d alarm) OnTimer(_ context.Context, f *transforms.Firing[int64], out trans
 // A checkpoint starts just before the input ends and an hour passes. As a result, the timers of all keys are due at
 // once, while no key can be evicted.
 func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	type counts = model.PCollection[model.KV[int64, int64]]
 	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}
 	for name, build := range map[string]func(counts) counts{

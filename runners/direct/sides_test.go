@@ -86,6 +86,7 @@ func (r waitingReader) Read(ctx context.Context, most int, emit func(*int64, mod
 
 // No periodic checkpoint is ever due, so the tasks must request checkpoints in order to evict their keys.
 func TestASideInputLargerThanItsMemory(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large input")
 	const pause = 20 * time.Millisecond
 	// A thousand keys take only a few scheduling steps. With so few keys, all lookups could finish before a checkpoint
 	// allows any eviction.

@@ -3,11 +3,13 @@ package distributed
 import (
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
 
 func TestANewRevisionIsRefused(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	t.Run("with -restore", func(t *testing.T) { checkNewRevision(t, false) })
 	t.Run("by Flink", func(t *testing.T) { checkNewRevision(t, true) })
 }

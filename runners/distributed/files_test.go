@@ -14,6 +14,7 @@ import (
 )
 
 func TestNamedFilesReachMarkedPartitions(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	small := archivejob.NewInput(t, 3000, 50, 2)
 	large := archivejob.NewInput(t, 2, 2, 140_000) // more than one chunk
 	for seed := range thorough.Size(2, 8) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 )
 
@@ -97,6 +98,7 @@ func TestKeysEncodeTheirKeyGroups(t *testing.T) {
 // Savepoints of older versions use unsalted keys. Jobs restored from them must keep using unsalted keys, or a key
 // group's state would be split between two keys.
 func TestJobsKeepTheKindOfTheirKeys(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	for i, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
 			for _, s.plain = range []bool{true, false} {

@@ -53,6 +53,7 @@ func lookUp(keys, table rows, l *ledger) {
 func untilLines(l *ledger, n int) func() bool { return func() bool { return len(l.lines()) >= n } }
 
 func TestLookupsWaitUntilTheirTableIsLoaded(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	const size, pause = 24, 2 * time.Second
 	for name, changes := range map[string]func(*model.Pipeline) rows{
 		"unbounded": func(p *model.Pipeline) rows { return loadingRows(p, rowFeed(0, size, pause, true)) },

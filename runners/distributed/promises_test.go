@@ -18,6 +18,7 @@ import (
 
 // Output that disappears before its first commit is lost. The job reports that, and does not count it as committed.
 func TestLostOutputFailsTheJob(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	for _, c := range []struct {
 		name   string
 		gone   sink.MissingOutputError
@@ -47,6 +48,7 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 
 // While commits fail, a job on Flink prepares only a bounded amount of sink output.
 func TestPendingSinkOutputIsBounded(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	for seed := range thorough.Size[uint64](2, 4) { // seed 1 is the first seed that simulates Flink
 		luck := rand.New(rand.NewPCG(seed, 1))
 		f, l := newRandomFeed(luck, randomKVGenerator(luck)), ledger{refusals: 400}

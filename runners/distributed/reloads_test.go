@@ -25,6 +25,7 @@ func loadNumbered(n int) map[int]int {
 
 // A portable runner may retry a bundle, or read a split in another task, so a task's previous load is not a valid base.
 func TestLookupsFindWholeLoadsThroughRetriesAndRestores(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	const lookups = 40
 	for seed := range thorough.Size[uint64](2, 4) {
 		versions := rowFeed(0, 40, time.Second, true)

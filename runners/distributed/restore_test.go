@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/testutil/fnengine"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
@@ -49,6 +50,7 @@ func restoreByFlink(t *testing.T, saved *fnengine.Job, p *model.Pipeline, until 
 }
 
 func TestTransformsAddedOnRestoreWrite(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	t.Run("with -restore", func(t *testing.T) { checkAddedTransforms(t, restoreFrom) })
 	t.Run("by Flink", func(t *testing.T) { checkAddedTransforms(t, restoreByFlink) })
 }

@@ -58,6 +58,7 @@ func (r rewriter) Process(_ context.Context, e *transforms.Keyed[string, int], o
 
 // The logs are large enough to be compacted.
 func TestSavepointsOpenWithAndWithoutABudget(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it simulates many bundles")
 	const keys = 60
 	var p model.Pipeline
 	var l ledger

@@ -154,6 +154,7 @@ func TestTheReportListsUnverifiedConsumers(t *testing.T) {
 }
 
 func TestAChangedProgramListsItsResultsOfStreams(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	for _, c := range []struct {
 		program  string

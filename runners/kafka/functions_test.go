@@ -104,6 +104,7 @@ func TestChangedFunctionsAreRefused(t *testing.T) {
 }
 
 func TestAFunctionThatReadsTheClockDoesNotPreventARestart(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, to := newKafkaTestEnv(t), mirror{new(ledger)}
 	var day atomic.Int64
 	keyedByDay := func(c pairs) pairs {

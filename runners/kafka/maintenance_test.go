@@ -161,6 +161,7 @@ func TestMigrationFromDirectToKafkaAndBack(t *testing.T) {
 }
 
 func TestAnyNumberOfKeyGroupsMigratesToTheDirectRunner(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, home := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 1000
 	w.runs(allStateKindsPipeline)
@@ -214,6 +215,7 @@ func TestInterruptedRestoreStartsOver(t *testing.T) {
 }
 
 func TestRestoreAndSaveErrorsAreReported(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, dir, ended := newKafkaTestEnv(t), t.TempDir(), t.TempDir()
 	w.alone(dir, 100, 2)
 	w.start(func(r *kafka.Runner) { r.SaveTo = ended }).fails("app has not run")
@@ -236,6 +238,7 @@ func TestRestoreAndSaveErrorsAreReported(t *testing.T) {
 }
 
 func TestAppThatContinuesAfterItWasSavedWarns(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.ran()
 	w.start(func(r *kafka.Runner) { r.SaveTo = t.TempDir() }).endsWell()

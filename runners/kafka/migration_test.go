@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
@@ -69,6 +70,7 @@ func TestRevokedKeyGroupsContinueWhileOneIsBusy(t *testing.T) {
 }
 
 func TestALargeLogIsReadApartFromTheOthers(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large state")
 	w := newKafkaTestEnv(t, kfake.NumBrokers(1))
 	w.feed.each = 600
 	large := rows(func(n int64) rowV2 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/transforms"
@@ -24,6 +25,7 @@ func (w *kafkaTestEnv) saveWhileRunning(dir string) error {
 }
 
 func TestWorkersResumeAfterASavepoint(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	a, b := w.start(nil), w.start(nil)
 	a.has(groups / 2)
@@ -76,6 +78,7 @@ func TestWorkersDoNotPauseForASaverThatCannotSave(t *testing.T) {
 }
 
 func TestSaveWhileRunningSavesAStoppedApplication(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.ran()
 	w.must(w.saveWhileRunning(dir))
@@ -83,6 +86,7 @@ func TestSaveWhileRunningSavesAStoppedApplication(t *testing.T) {
 }
 
 func TestWorkersResumeIfTheSaverDies(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for session timeouts")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	m := w.start(nil)
 	w.reads(500)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/kafka"
@@ -116,6 +117,7 @@ func TestAQuarantinedRowIsNotRetractedAfterTheCodeIsFixed(t *testing.T) {
 }
 
 func TestDroppedElementsAreCountedAcrossRestarts(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.feed.each = 300
 	w.runs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
@@ -141,6 +143,7 @@ func TestDroppedElementsAreCountedAcrossRestarts(t *testing.T) {
 }
 
 func TestIndistinguishableTransformsNeedNames(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.feed.each = 20
 	build := func(p *model.Pipeline, f *feed) model.PCollection[string] {

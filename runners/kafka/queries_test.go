@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners"
@@ -103,6 +104,7 @@ func TestSilentKeysExpireAndCursorsWorkAcrossMembers(t *testing.T) {
 }
 
 func TestAQueryWaitsForTheKeyGroupsOfADeadMember(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for session timeouts")
 	w := newKafkaTestEnv(t)
 	table := w.publishes()
 	stays, dies := w.start(withShortSessionTimeout), w.start(withShortSessionTimeout)
@@ -118,6 +120,7 @@ func TestAQueryWaitsForTheKeyGroupsOfADeadMember(t *testing.T) {
 }
 
 func TestAnAppWorksWithoutItsTopicOfQueries(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.ran()
 	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Err: kerr.TopicAuthorizationFailed, Count: -1})

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/sinkcontract/rejection"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/kafka"
@@ -167,6 +168,7 @@ func TestARejectedRowStaysQuarantinedAfterAKill(t *testing.T) {
 }
 
 func TestARejectedRowSurvivesAKillDuringItsTransaction(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it waits for session timeouts")
 	w, l := newStrictEnv(t)
 	victim := make(chan *member, 1)
 	l.intercept = func(_ context.Context, add func() error) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -86,6 +87,7 @@ func TestRewindRecomputesResultsFromATime(t *testing.T) {
 }
 
 func TestRewindReopensFinishedInput(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newInputTopicEnv(t, true)
 	w.produce(0, 25)
 	w.start(nil).endsWell()
@@ -97,6 +99,7 @@ func TestRewindReopensFinishedInput(t *testing.T) {
 }
 
 func TestRewindRejectsUnsafeRequests(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newInputTopicEnv(t, false)
 	_, err := w.runner().PlanRewind(t.Context(), w.at(0))
 	wantError(t, err, "check -app")
@@ -134,6 +137,7 @@ func TestRewindRejectsAnApplicationWithoutKafkaSources(t *testing.T) {
 }
 
 func TestSkipGapKeepsTheState(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newInputTopicEnv(t, false)
 	w.produce(0, 15)
 	w.run(30, "0: 20")
@@ -160,6 +164,7 @@ func TestSkipGapKeepsTheState(t *testing.T) {
 }
 
 func TestRewindOfOneSourceRestartsTheOthers(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w, table := newInputTopicEnv(t, true), new(ledger)
 	counting := w.build
 	w.build = func(p *model.Pipeline) {
@@ -180,6 +185,7 @@ func TestRewindOfOneSourceRestartsTheOthers(t *testing.T) {
 }
 
 func TestRewindPlansToSkipUnreadRecords(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newInputTopicEnv(t, false)
 	w.produce(0, 15)
 	w.run(30, "0: 20")

@@ -51,6 +51,7 @@ func (w *kafkaTestEnv) hasTruncatedChangelog() bool {
 }
 
 func TestStateMovesBetweenWorkersThatSpillAndOthers(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large state")
 	for name, build := range map[string]func(*model.Pipeline, *feed) model.PCollection[string]{
 		"many keys": manyKeys, "long lists": longLists, "large windows": largeStatePipeline, "everything": allStateKindsPipeline,
 	} {
@@ -132,6 +133,7 @@ func TestSpilledStateFollowsItsFormerName(t *testing.T) {
 }
 
 func TestSpilledStateIsSavedForTheDirectRunner(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs a large state")
 	w, dir := newKafkaTestEnv(t), t.TempDir()
 	w.feed.each = 1300
 	w.runs(manyKeys)

@@ -138,6 +138,7 @@ func TestTablePipelineIsUpgraded(t *testing.T) {
 }
 
 func TestAllowPartialIsNeededOnlyOnce(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	for i, allowed := range []string{"", "other, sum", ""} {
 		w.build = func(p *model.Pipeline) { newShop(2, i > 0).build(p, w.feed) }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/transforms"
@@ -122,6 +123,7 @@ func latestRows[R any](row func(int64) R, number func(R) int64, seen func(contex
 
 // Without migration, all old rows would decode with the number 0.
 func TestInFlightRowsAreMigrated(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.feed.each = 1600
 	w.leavesWorkOf(func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
@@ -133,6 +135,7 @@ func TestInFlightRowsAreMigrated(t *testing.T) {
 }
 
 func TestIncompatibleVersionIsRejectedAndChangesNothing(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.leavesWork(func() {})
 	w.runs(sums)
@@ -155,6 +158,7 @@ func (w *kafkaTestEnv) renamed() {
 }
 
 func TestStateAndBlocksFollowTheirFormerNames(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	w.leavesWork(func() {})
 	w.renamed()
@@ -176,6 +180,7 @@ type placed struct {
 func (l placed) Describe() string { return l.at }
 
 func TestMembersWhoseSinkHasMovedWaitForTheOthers(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it starts many workers in turn")
 	w := newKafkaTestEnv(t)
 	startAt := func(place string, moved bool) *member {
 		w.build = func(p *model.Pipeline) {

@@ -126,6 +126,7 @@ func (o *faultySpillWriter) step() {
 }
 
 func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	failures, seeds := 0, thorough.Size(3, *spillFaultSeeds)
 	for seed := range uint64(seeds) {
 		d := newDisk(vfs.NewCrashableMem())

@@ -145,6 +145,7 @@ func (p *spillWriter) scan(cell int) {
 }
 
 func TestSpilledCellsReadLikeAMap(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	for seed := range uint64(5) {
 		p := newSpillWriter(t, vfs.NewMem(), seed)
 		for step := range 60 {
@@ -177,6 +178,7 @@ func TestSpilledCellsReadLikeAMap(t *testing.T) {
 }
 
 func TestSpilledCellsSurviveAFullDisk(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs many keys")
 	failures := 0
 	for seed := range uint64(20) {
 		d := newDisk(vfs.NewCrashableMem())

@@ -75,6 +75,7 @@ func TestNotInWithSeveralColumnsAndManyNulls(t *testing.T) {
 
 // Visiting all pairs would take minutes. The smaller side is loaded, so the sizes cover both algorithms.
 func TestExistsWithAnInequalityOnLargeGroups(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	const query = `SELECT count(*) FROM generate_series(1, %d) a(k)
 		WHERE %s (SELECT 1 FROM generate_series(1, %d) b(k) WHERE b.k %% 2 = a.k %% 2 AND b.k %s a.k)`
 	size := thorough.Size(10_000, 150_000)

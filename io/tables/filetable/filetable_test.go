@@ -144,6 +144,7 @@ func TestDeclaredTables(t *testing.T) {
 }
 
 func TestALargeFileKeepsItsOrder(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	var csv, json strings.Builder
 	want := []string{"n"}
 	csv.WriteString("n,pad\n")

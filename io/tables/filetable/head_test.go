@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
 func TestTheHeadOfAFileWithLongRecordsIsSmall(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	for _, c := range []struct {
 		name, record       string
 		maxBytes, wantRows int

@@ -19,6 +19,7 @@ func allocatedBy(f func()) uint64 {
 }
 
 func TestNestedConstructsThatRepeatAnOperandNeedLittleMemory(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	inDirectory(t, files{"a.csv": "x\n" + strings.Repeat("1\n2\n", 1024)})
 	for _, c := range []struct {
 		construct string

@@ -146,6 +146,7 @@ func result(t *testing.T, sql string) string {
 }
 
 func TestParquetValuesReachTheirRows(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	inDirectory(t, nil)
 	keys := roughlySortedKeys(rand.New(rand.NewPCG(1, 1)))
 	for variant := range 4 {

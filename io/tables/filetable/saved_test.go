@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/resolved"
 	"github.com/millrace/millrace/internal/sql/script"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/testutil/thorough"
 	"github.com/millrace/millrace/io/tables/filetable"
 	"github.com/millrace/millrace/model"
 )
@@ -39,6 +40,7 @@ func TestEachFileMayHaveItsOwnTitle(t *testing.T) {
 }
 
 func TestALargeSpacedFileIsSplit(t *testing.T) {
+	thorough.SkipUnlessEnabled(t, "it needs large files")
 	inDirectory(t, files{"a.csv": "Notes\nn, s\n" + strings.Repeat("1, \"first line\n2, second\"\n", 150_000)})
 	expectQuiet(t, "SELECT count(*), sum(n) FROM 'a.csv'", "count,sum / 150000,150000")
 }
